@@ -3,7 +3,7 @@
 use super::policies;
 use crate::base::Collect;
 use crate::import::objects::Object;
-use crate::import::objects::kinds::Kind;
+use crate::import::objects::kinds::{Kind, POLICY_REPORT_GROUPS};
 
 /// The most objects that are named for one assumption, so that it stays short. The ledger lists all.
 const MAX_NAMED: usize = 3;
@@ -25,8 +25,16 @@ pub(in crate::import) fn describe(objects: &[Object<'_>]) -> Vec<String> {
         (!found.is_empty()).then(|| format!("{prefix}{names}{more} (assumed to {assumption})"))
     };
     let checks_pods = |it: &Object<'_>| policies::can_reject(it, &policies::NEW_POD, &bindings, &|_| true);
+    let is_report = |it: &Object<'_>| {
+        POLICY_REPORT_GROUPS.contains(&it.api_group()) || it.yaml.items_at("status.violations").next().is_some()
+    };
+    let admits = if objects.iter().any(is_report) {
+        "admit all pods that no report names"
+    } else {
+        "admit every replacement pod"
+    };
     let phrases = [
-        phrase("", &checks_pods, "admit every replacement pod"),
+        phrase("", &checks_pods, admits),
         phrase("", &may_run, "finish before the upgrade"),
         phrase("the limits of ", &|it| !has_nodes && has_limits(it), "leave room for new nodes"),
     ];

@@ -1,7 +1,7 @@
 //! Accounts for the input: each object, file and facts entry is used, irrelevant for a stated reason, or a gap.
 
 mod assumptions;
-mod policies;
+pub(super) mod policies;
 mod unknown_kinds;
 
 use super::apps::namespaces::split_references;

@@ -8,6 +8,10 @@ use crate::import::objects::{Object, has_live_pods, is_workload_kind};
 use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
 
+pub(in crate::import) const CONSTRAINT_GROUP: &str = "constraints.gatekeeper.sh";
+/// The enforcement points at which Gatekeeper decides on a request.
+const ADMISSION_POINTS: [&str; 3] = ["validation.gatekeeper.sh", "vap.k8s.io", "*"];
+
 /// The names by which a policy matches one kind of request.
 pub(in crate::import) struct Request {
     resources: &'static [&'static str],
@@ -17,10 +21,10 @@ pub(in crate::import) struct Request {
 /// Tells whether a pattern for namespaces matches one that matters.
 type IsUsed<'f> = &'f dyn Fn(&str) -> bool;
 
-pub(super) const NEW_POD: Request = Request { resources: &["pods", "*"], kinds: &["Pod", "*"] };
+pub(in crate::import) const NEW_POD: Request = Request { resources: &["pods", "*"], kinds: &["Pod", "*"] };
 const EVICTION: Request = Request { resources: &["pods/eviction"], kinds: &["eviction", "Eviction"] };
 
-pub(super) fn bindings<'r, 'a>(objects: &'r [Object<'a>]) -> Vec<&'r Object<'a>> {
+pub(in crate::import) fn bindings<'r, 'a>(objects: &'r [Object<'a>]) -> Vec<&'r Object<'a>> {
     objects.iter().filter(|it| it.kind_name == "ValidatingAdmissionPolicyBinding").collect_vec()
 }
 
@@ -68,13 +72,14 @@ fn generates_pdbs(policy: &Object<'_>) -> bool {
 }
 
 /// Whether the object is an admission policy that is enforced on `request`, in a namespace that `is_used`.
-pub(super) fn can_reject(
+pub(in crate::import) fn can_reject(
     policy: &Object<'_>,
     request: &Request,
     bindings: &[&Object<'_>],
     is_used: IsUsed<'_>,
 ) -> bool {
-    let Some(spec) = policy.yaml.field("spec") else { return false };
+    // A constraint needs no `spec`.
+    let spec = policy.yaml.field("spec").unwrap_or(policy.yaml);
     let is_matched =
         || spec.items_at("matchConstraints.resourceRules").any(|rule| lists(rule, "resources", request.resources));
     match (policy.api_group(), policy.kind_name) {
@@ -85,15 +90,17 @@ pub(super) fn can_reject(
             is_matched() && (own.peek().is_none() || own.any(|it| lists(it.yaml, "spec.validationActions", &["Deny"])))
         }
         ("policies.kyverno.io", kind) if kind.ends_with("ValidatingPolicy") => {
-            is_matched() && (spec.field("validationActions").is_none() || lists(spec, "validationActions", &["Deny"]))
+            let denies = spec.field("validationActions").is_none() || lists(spec, "validationActions", &["Deny"]);
+            is_matched() && denies && !is_off(spec, "evaluation.admission.enabled")
         }
         ("kyverno.io", "ClusterPolicy" | "Policy") => {
             let scope = policy.yaml.text_at("metadata.namespace").filter(|_| policy.kind_name == "Policy");
-            spec.items_at("rules").any(|rule| enforces(spec, rule, request, is_used)) && scope.is_none_or(is_used)
+            let enforces = spec.items_at("rules").any(|rule| may_enforce(spec, rule, request, is_used));
+            enforces && scope.is_none_or(is_used) && !is_off(spec, "admission")
         }
-        ("constraints.gatekeeper.sh", _) => {
+        (CONSTRAINT_GROUP, _) => {
             let mut kinds = spec.items_at("match.kinds").peekable();
-            !matches!(spec.text_at("enforcementAction"), Some("dryrun" | "warn"))
+            denies_admission(spec)
                 && (kinds.peek().is_none() && request.kinds.contains(&"*")
                     || kinds.any(|it| lists(it, "kinds", request.kinds)))
                 && reaches(spec, "match.namespaces", is_used)
@@ -102,22 +109,62 @@ pub(super) fn can_reject(
     }
 }
 
-/// Whether a rule of the Kyverno policy with this `spec` rejects such a request that fails it.
-fn enforces(spec: YamlRef<'_>, rule: YamlRef<'_>, request: &Request, is_used: IsUsed<'_>) -> bool {
-    let filters = rule.items_at("match.any").chain(rule.items_at("match.all")).chain(rule.field("match"));
-    let filters = filters.filter(|it| reaches(*it, "resources.namespaces", is_used));
-    let mut kinds = filters.flat_map(|it| it.items_at("resources.kinds")).filter_map(YamlRef::text);
-    let is_enforce = |action: &str| action.eq_ignore_ascii_case("enforce");
-    let is_enforced = |check: YamlRef<'_>| {
-        let overrides =
-            check.items_at("failureActionOverrides").chain(spec.items_at("validationFailureActionOverrides"));
-        let default = check.text_at("failureAction").or(spec.text_at("validationFailureAction"));
-        overrides.filter_map(|it| it.text_at("action")).chain(default).any(is_enforce)
+/// Whether the constraint with this `spec` rejects what violates it. Source: Gatekeeper documentation, "Enforcement
+/// points in Gatekeeper".
+fn denies_admission(spec: YamlRef<'_>) -> bool {
+    let is_admission = |point: YamlRef<'_>| point.text_at("name").is_some_and(|it| ADMISSION_POINTS.contains(&it));
+    let denies = |scoped: YamlRef<'_>| {
+        scoped.text_at("action") == Some("deny") && scoped.items_at("enforcementPoints").any(is_admission)
     };
-    kinds.any(|kind| kind.rsplit('/').next().is_some_and(|name| request.kinds.contains(&name)))
-        && rule.items_at("verifyImages").chain(rule.field("validate")).any(is_enforced)
+    match spec.text_at("enforcementAction") {
+        Some("dryrun" | "warn") => false,
+        Some("scoped") => spec.items_at("scopedEnforcementActions").any(denies),
+        Some(_) | None => true,
+    }
 }
 
-fn lists(yaml: YamlRef<'_>, path: &str, wanted: &[&str]) -> bool {
+/// Whether a rule of the Kyverno policy with this `spec` rejects such a request that fails it, in some namespace.
+fn may_enforce(spec: YamlRef<'_>, rule: YamlRef<'_>, request: &Request, is_used: IsUsed<'_>) -> bool {
+    let filters = filters(rule).filter(|it| reaches(*it, "resources.namespaces", is_used));
+    let is_enforced = |check: YamlRef<'_>| {
+        let actions = overrides(spec, check).filter_map(|it| it.text_at("action"));
+        actions.chain(default_action(spec, check)).any(is_enforce)
+    };
+    filters.flat_map(kinds_of).any(|kind| request.kinds.contains(&kind)) && checks(rule).any(is_enforced)
+}
+
+/// The parts of a Kyverno rule's `match`.
+pub(in crate::import) fn filters(rule: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {
+    rule.items_at("match.any").chain(rule.items_at("match.all")).chain(rule.field("match"))
+}
+
+/// The kinds that one of the [`filters`] names, without their API versions.
+pub(in crate::import) fn kinds_of(filter: YamlRef<'_>) -> impl Iterator<Item = &str> {
+    filter.items_at("resources.kinds").filter_map(|kind| kind.text()?.rsplit('/').next())
+}
+
+/// The parts of a Kyverno rule that can reject a request.
+pub(in crate::import) fn checks(rule: YamlRef<'_>) -> impl Iterator<Item = YamlRef<'_>> {
+    rule.items_at("verifyImages").chain(rule.field("validate"))
+}
+
+/// The actions of one of the [`checks`] for single namespaces, of which the first that matches applies.
+pub(in crate::import) fn overrides<'a>(spec: YamlRef<'a>, check: YamlRef<'a>) -> impl Iterator<Item = YamlRef<'a>> {
+    check.items_at("failureActionOverrides").chain(spec.items_at("validationFailureActionOverrides"))
+}
+
+pub(in crate::import) fn default_action<'a>(spec: YamlRef<'a>, check: YamlRef<'a>) -> Option<&'a str> {
+    check.text_at("failureAction").or(spec.text_at("validationFailureAction"))
+}
+
+pub(in crate::import) fn is_enforce(action: &str) -> bool {
+    action.eq_ignore_ascii_case("enforce")
+}
+
+fn is_off(yaml: YamlRef<'_>, path: &str) -> bool {
+    yaml.get(path).and_then(YamlRef::as_bool) == Some(false)
+}
+
+pub(in crate::import) fn lists(yaml: YamlRef<'_>, path: &str, wanted: &[&str]) -> bool {
     yaml.items_at(path).filter_map(YamlRef::text).any(|item| wanted.contains(&item))
 }

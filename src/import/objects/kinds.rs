@@ -6,6 +6,9 @@ use crate::import::syntax::unrendered::deploys_objects;
 /// The API group of the documents that stand for Terraform resources. Their `kind` is the resource type.
 pub(crate) const TERRAFORM_PSEUDO_API_GROUP: &str = "terraform-show";
 
+/// The API groups of the reports in which policy engines list what violates their policies.
+pub(crate) const POLICY_REPORT_GROUPS: [&str; 2] = ["wgpolicyk8s.io", "openreports.io"];
+
 pub(crate) const TARGET_GROUP_BINDING: &str = "TargetGroupBinding";
 pub(crate) const INGRESS_ROUTE: &str = "IngressRoute";
 

@@ -15,6 +15,7 @@ mod kops;
 mod node_images;
 mod nodes;
 mod pod_security;
+mod policy_reports;
 pub(super) mod problem;
 mod proxies;
 mod revisions;
@@ -45,6 +46,7 @@ pub(super) fn check(objects: &[Object<'_>], found: &ImportedObjects<'_, '_>, fil
         problems.extend(images::check_registries(template));
     }
     problems.extend(pod_security::check_unseen(apps, &templates, &index));
+    problems.extend(policy_reports::check(objects, &templates, &index));
     problems.extend(features::check(&templates, &index, from));
     problems.extend(objects.iter().filter_map(|object| features::check_static_pod(object, from)));
     problems.extend(flags::check(objects, from));

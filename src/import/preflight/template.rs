@@ -13,6 +13,8 @@ use crate::world::behaviour::preflight::Level;
 
 pub(super) struct PodTemplate<'r, 'a> {
     pub(super) owner: Object<'a>,
+    /// `None` for a CronJob.
+    pub(super) app: Option<&'r App<'a>>,
     pub(super) metadata: Option<YamlRef<'a>>,
     pub(super) spec: YamlRef<'a>,
     /// The running pods, if the input has them.
@@ -34,6 +36,7 @@ impl<'r, 'a> PodTemplate<'r, 'a> {
     pub(super) fn of(app: &'r App<'a>) -> Self {
         PodTemplate {
             owner: app.object,
+            app: Some(app),
             metadata: app.pod_metadata(),
             spec: app.pod_spec,
             pods: &app.pods,
@@ -85,6 +88,7 @@ pub(super) fn pod_templates<'r, 'a>(given: &[Object<'a>], apps: &'r [App<'a>]) -
         let (metadata, spec) = (template.field("metadata"), template.field("spec")?);
         Some(PodTemplate {
             owner: *job,
+            app: None,
             metadata,
             spec,
             pods: &[],

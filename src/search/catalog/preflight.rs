@@ -4,9 +4,9 @@ use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonRollout, AddonVersion, BackendPort, BalancerZones, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew,
-    NamedNodes, NodeDataLoss, PendingRevision, PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi,
-    RemovedFeature, RetiredNodeImage, RetiredPool, RetiredRegistry, SharedClaim, ShortSleep, SystemWebhook,
-    ToolRequirements, VolumeZone,
+    NamedNodes, NodeDataLoss, PendingRevision, PinnedNodeImage, PodSecurity, PodStart, PolicyViolation,
+    ProxyController, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredPool, RetiredRegistry, SharedClaim,
+    ShortSleep, SystemWebhook, ToolRequirements, VolumeZone,
 };
 
 rules! {
@@ -49,6 +49,17 @@ rules! {
              not in the input",
         ),
         checks: &[("pod-security", Preflight(PodSecurity))],
+    }
+    PolicyViolation "policy-violation" Outage {
+        explanation: "An enforced policy leaves running pods alone but rejects new ones, so an evicted pod is not \
+                      replaced.",
+        fix: "make the pod template meet the policy, or exempt the workload from it",
+        source: "Kyverno documentation, \"Background Scans\"; Gatekeeper documentation, \"Audit\"",
+        level: Some(
+            "refutes, because admission rejects each new pod; a gap if the policy is not in the input, or new pods \
+             may differ from the reported ones; a warning for a CronJob",
+        ),
+        checks: &[("policy-violation", Preflight(PolicyViolation))],
     }
     RemovedFeature "removed-feature" Outage {
         explanation: "The target version does not provide a volume type, flag or feature that is in use.",

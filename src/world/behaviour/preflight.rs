@@ -29,11 +29,12 @@ pub(crate) enum PreflightRule {
     BalancerZones,
     ToolRequirements,
     NamedNodes,
+    PolicyViolation,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 26] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 27] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -60,6 +61,7 @@ impl PreflightRule {
         ("balancer-zones", Self::BalancerZones),
         ("tool-requirements", Self::ToolRequirements),
         ("named-nodes", Self::NamedNodes),
+        ("policy-violation", Self::PolicyViolation),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -75,6 +77,7 @@ impl PreflightRule {
     pub(crate) const fn trigger(self) -> Trigger {
         match self {
             Self::PodSecurity
+            | Self::PolicyViolation
             | Self::PendingRevision
             | Self::RetiredRegistry
             | Self::DataLoss

@@ -138,7 +138,7 @@ fn parse_stop_event<'a>(event: &Object<'a>) -> Option<ContainerStopEvent<'a>> {
 }
 
 /// Whether a pod belongs to the workload. A deleted pod is not in the input, so the pod's name decides.
-fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
+pub(in crate::import) fn is_pod_of_workload(app: &App<'_>, pod_name: &str) -> bool {
     let Some(rest) = pod_name.strip_prefix(app.object.name) else { return false };
     // Generated pod name suffixes have no vowels. This distinguishes `web-x7k2p` from a pod of `web-api`.
     let is_generated = |part: &str| !part.is_empty() && !part.contains(['a', 'e', 'i', 'o', 'u', '-']);

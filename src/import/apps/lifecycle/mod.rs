@@ -1,7 +1,7 @@
 //! How a workload's pods start and stop: probes, preStop hooks, signals and mesh sidecars.
 
 pub(crate) mod containers;
-mod hook_events;
+pub(in crate::import) mod hook_events;
 pub(crate) mod hooks;
 pub(crate) mod images;
 pub(crate) mod mesh;

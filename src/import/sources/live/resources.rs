@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, VecSet};
 use crate::import::objects::FlattenedObjects;
-use crate::import::objects::kinds::{BUILT_IN_API_GROUPS, Kind};
+use crate::import::objects::kinds::{BUILT_IN_API_GROUPS, Kind, POLICY_REPORT_GROUPS};
 use crate::import::syntax::tree::{Document, YamlRef};
 
 /// The built-in resources that an import reads. A macro, because `concat!` accepts only literals.
@@ -91,6 +91,10 @@ impl ApiResource {
         // may be secret.
         if self.classify_kind() == Kind::ManifestGenerator {
             return false;
+        }
+        // A policy's results for pods are in the namespaced reports.
+        if POLICY_REPORT_GROUPS.contains(&self.group.as_str()) {
+            return !self.kind.starts_with("Cluster");
         }
         let name = self.qualified_kind().to_lowercase();
         let mut suffixes = SECRET_KIND_SUFFIXES.iter().chain(&HIGH_VOLUME_CRD_KIND_SUFFIXES);
@@ -189,6 +193,7 @@ mod tests {
             ("postgresql.cnpg.io/v1", "Cluster", true),
             ("k8s.keycloak.org/v2alpha1", "Keycloak", true),
             ("operator.victoriametrics.k8s.io/v1", "VMCluster", true),
+            ("wgpolicyk8s.io/v1alpha2", "PolicyReport", true),
             ("bitnami.com/v1alpha1", "SealedSecret", false),
             ("generators.external-secrets.io/v1alpha1", "Fake", false),
             ("management.cattle.io/v3", "Token", false),
