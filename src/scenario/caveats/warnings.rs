@@ -26,7 +26,8 @@ impl Settings<'_> {
         let zones = self.spec.apps.ids().filter_map(|app| self.volume_zone(app));
         let served = self.spec.groups.iter().filter(|group| self.uses_proxy(group)).map(|group| group.app);
         let sleeps = served.collect_set().into_iter().filter_map(|app| self.short_sleep(app));
-        zones.chain(sleeps).collect_vec()
+        let cut = self.spec.apps.ids().filter_map(|app| self.cut_sleep(app));
+        zones.chain(sleeps).chain(cut).collect_vec()
     }
 
     /// An EKS node group grows into all its zones, and shrinks without regard to volumes.
@@ -61,6 +62,20 @@ impl Settings<'_> {
         let time = format_duration(delay.as_secs_f64());
         let problem = format!("its shutdown delay of {time} can be too short");
         Some(self.warning(PreflightRule::ShortSleep, app, problem, "keep serving for at least 5 s"))
+    }
+
+    /// Also only for workloads from manifests. `check` has its own note, with the grace period to set.
+    fn cut_sleep(&self, app: AppId) -> Option<PreflightProblem> {
+        self.objects[app].namespace.as_ref()?;
+        let pod = &self.spec.apps[app];
+        if pod.pre_stop <= pod.grace || self.spec.is_template(app) {
+            return None;
+        }
+        let sleep = format_duration(pod.pre_stop.as_secs_f64());
+        let grace = format_duration(pod.grace.as_secs_f64());
+        let problem = format!("its grace period of {grace} cuts its preStop hook of {sleep} short");
+        let fix = "raise terminationGracePeriodSeconds to cover both the hook and the shutdown";
+        Some(self.warning(PreflightRule::CutSleep, app, problem, fix))
     }
 
     fn warning(&self, rule: PreflightRule, app: AppId, problem: String, fix: &str) -> PreflightProblem {

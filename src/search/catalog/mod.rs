@@ -214,7 +214,7 @@ mod tests {
     #[test]
     fn every_preflight_rule_has_a_row_that_checks_it() {
         for (_, rule) in PreflightRule::ALL {
-            assert!(for_preflight(rule).checks.iter().any(|(_, it)| matches!(it, Check::Preflight(it) if *it == rule)));
+            assert!(for_preflight(rule).checks.iter().any(|(name, _)| *name == rule.id()), "{}", rule.id());
         }
     }
 

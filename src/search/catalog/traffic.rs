@@ -47,6 +47,7 @@ rules! {
         explanation: "The preStop hook uses up the termination grace period, so pods are killed.",
         fix: "raise terminationGracePeriodSeconds to cover both the preStop hook and the shutdown",
         source: KILL,
+        level: Some("a warning if the hook is longer than the grace period; it refutes only if requests fail"),
         checks: &[("pre-stop-fills-grace", Workload(fills_grace))],
         remedy: KEEP_SERVING,
         derives: setting::SHUTDOWN_SETTINGS,

@@ -30,11 +30,12 @@ pub(crate) enum PreflightRule {
     ToolRequirements,
     NamedNodes,
     PolicyViolation,
+    CutSleep,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 27] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 28] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -62,6 +63,7 @@ impl PreflightRule {
         ("tool-requirements", Self::ToolRequirements),
         ("named-nodes", Self::NamedNodes),
         ("policy-violation", Self::PolicyViolation),
+        ("pre-stop-fills-grace", Self::CutSleep),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -83,6 +85,7 @@ impl PreflightRule {
             | Self::DataLoss
             | Self::PodStart
             | Self::ShortSleep
+            | Self::CutSleep
             | Self::ProxyController => Trigger::RecreatesPods,
             Self::RetiredPool => Trigger::RetiresPool,
             Self::SharedClaim => Trigger::CopiesCluster,
