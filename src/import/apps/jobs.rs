@@ -32,10 +32,15 @@ pub(crate) fn import_restart_policy(app: &mut App<'_>) {
 
 /// Sets `backoff_limit` for a Job, unless its `podFailurePolicy` ignores evictions.
 pub(crate) fn import_backoff_limit(app: &mut App<'_>) {
-    if app.object.kind != Kind::Job {
-        return;
+    if app.object.kind == Kind::Job
+        && let Some((limit, location)) = backoff_limit(app.object.yaml)
+    {
+        app.table.add_from_input("backoff_limit", limit.min(u32::MAX.into()), location);
     }
-    let job = app.object.yaml;
+}
+
+/// How many evictions a Job survives. `None` if it ignores them.
+pub(super) fn backoff_limit(job: YamlRef<'_>) -> Option<(u64, Location)> {
     let limit_for = |exit_code| {
         let rule = job.items_at("spec.podFailurePolicy.rules").find(|rule| matches_evicted_pod(*rule, exit_code));
         match rule.and_then(|rule| Some((rule.text_at("action")?, rule.location()))) {
@@ -44,9 +49,7 @@ pub(crate) fn import_backoff_limit(app: &mut App<'_>) {
             _ => Some(failures_left(job)),
         }
     };
-    if let Some((limit, location)) = EVICTION_EXIT_CODES.into_iter().filter_map(limit_for).min() {
-        app.table.add_from_input("backoff_limit", limit.min(u32::MAX.into()), location);
-    }
+    EVICTION_EXIT_CODES.into_iter().filter_map(limit_for).min()
 }
 
 /// Adds a gap for a Job with a `task_time` that starts more pods once its first ones have completed.

@@ -1,5 +1,6 @@
 //! Converts workloads into `[app.NAME]` tables. Each submodule handles one aspect, such as probes or volumes.
 
+pub(super) mod cron_jobs;
 pub(super) mod custom_resources;
 pub(super) mod eviction_annotations;
 pub(super) mod injectors;

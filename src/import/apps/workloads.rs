@@ -1,6 +1,6 @@
 //! Finds the workloads: objects with a pod template, and Pods whose owner is not in the input.
 
-use super::{App, WorkloadKind};
+use super::{App, WorkloadKind, cron_jobs};
 use crate::base::{Collect, DynSort, VecMap};
 use crate::config::selector::Selector;
 use crate::import::cluster::readers::static_pods::is_static_pod;
@@ -12,8 +12,8 @@ use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
 use crate::scenario::guesses::row::Guess;
 
-/// The workloads, sorted by namespace and name, and a warning for each one that is skipped. `has_task` tells
-/// whether the user states a `task_time`, and thereby that a Job runs.
+/// The workloads, sorted by namespace and name with the CronJobs last, and a warning for each one that is skipped.
+/// `has_task` tells whether the user states a `task_time`, and thereby that a Job runs.
 pub(crate) fn find_workloads<'a>(
     objects: &[Object<'a>],
     has_task: &dyn Fn(&Object<'_>) -> bool,
@@ -39,6 +39,11 @@ pub(crate) fn find_workloads<'a>(
         apps.push(orphan);
     }
     apps.dyn_sort_by_key(|app| (app.object.namespace, app.object.name));
+    for cron in objects.iter().filter(|object| object.kind == Kind::CronJob) {
+        let job = cron_jobs::job_of(cron).filter(|_| has_task(cron));
+        let running = job.and_then(|job| app_from_template(&job, WorkloadKind::Job).ok());
+        apps.extend(running.or_else(|| cron_jobs::idle_workload(cron)));
+    }
     let mut names = UniqueNameAllocator::default();
     for app in &mut apps {
         let qualified_name = format!("{}-{}", app.object.namespace, app.object.name);

@@ -11,8 +11,8 @@ use super::apps::network::{addons, clients, clouds, service_options, services, s
 use super::apps::scheduling::inventory::NodeInventory;
 use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
-    App, WorkloadKind, custom_resources, eviction_annotations, injectors, jobs, needs, operator_workloads, pdbs,
-    proportional_scaling, role_evidence, rollout, scaling, stores, unknown_counts, webhooks, workloads,
+    App, WorkloadKind, cron_jobs, custom_resources, eviction_annotations, injectors, jobs, needs, operator_workloads,
+    pdbs, proportional_scaling, role_evidence, rollout, scaling, stores, unknown_counts, webhooks, workloads,
 };
 use super::cluster::pool::NodePool;
 use super::cluster::procedure::reader::Procedure;
@@ -95,6 +95,7 @@ pub(super) fn build_scenario(
     general.unsimulated_inputs.extend(procedure.concurrency_gap.filter(|_| has_unprotected(&apps, &budgets)));
     unknown_counts::add_stand_ins(&mut apps, &mut budgets, cluster.host_count());
     place_workloads(&mut apps, objects, &inventory, &quotas);
+    apps.iter_mut().for_each(|app| cron_jobs::review_gaps(app, &lookup));
     general.unsimulated_inputs.extend(pdbs::unread_pod_gaps(objects, &general, request.unread_namespaces));
     let usage = Usage::new(objects, &apps, profiles, &mut general);
     let bare_cluster = build_cluster_table(&cluster, request, &inventory, ScenarioTable::new(Header::Cluster));
@@ -205,7 +206,7 @@ fn convert_workloads<'p, 'a>(
     profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ImportedWorkloadsAndServices<'p, 'a> {
-    let has_task = |object: &Object<'_>| request.has_task(object, object.name);
+    let has_task = |object: &Object<'_>| states_task(request, object, lookup);
     let (mut apps, mut messages) = workloads::find_workloads(objects, &has_task, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsimulated_inputs = custom_resources::operator_pod_gaps(objects, &apps);
@@ -275,6 +276,13 @@ fn find_needs(input: &needs::Input<'_, '_>, profiles: &ProductProfiles) -> needs
     profiles.add_needs(&mut links, input);
     links.check_registries(input);
     links
+}
+
+fn states_task(request: &UpgradeRequest<'_>, object: &Object<'_>, lookup: &ObjectIndex<'_>) -> bool {
+    match cron_jobs::is_shadowed(object, lookup) {
+        true => request.has_qualified_task(object),
+        false => request.has_task(object, object.name),
+    }
 }
 
 fn add_stores<'a>(apps: &mut [App<'a>], products: &DetectedInstallations<'_, '_>, lookup: &ObjectIndex<'a>) {

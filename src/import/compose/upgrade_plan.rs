@@ -51,9 +51,15 @@ impl<'o> UpgradeRequest<'o> {
         let is_named =
             |own: &String| own == name || own.split_once('*').is_some_and(|(start, _)| name.starts_with(start));
         let key = format!("{}/{}", object.namespace, object.name);
-        let keys = [format!("{} {key}", object.kind_name), key];
         self.task_apps.iter().any(is_named)
-            || self.facts.is_some_and(|facts| keys.iter().any(|key| facts.has_task(key)))
+            || self.facts.is_some_and(|facts| facts.has_task(&key))
+            || self.has_qualified_task(object)
+    }
+
+    /// Whether a fact gives one to `KIND NAMESPACE/NAME`.
+    pub(in crate::import) fn has_qualified_task(&self, object: &Object<'_>) -> bool {
+        let key = format!("{} {}/{}", object.kind_name, object.namespace, object.name);
+        self.facts.is_some_and(|facts| facts.has_task(&key))
     }
 }
 

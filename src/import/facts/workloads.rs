@@ -9,6 +9,7 @@ use crate::import::message::{Message, code};
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{ScenarioTable, TomlLine};
 use crate::import::syntax::tree::Location;
+use crate::scenario::workload::objects::CRON_JOB;
 
 /// The entries of a facts file that name a workload of the input.
 pub(crate) struct UserOverridesByWorkload<'f> {
@@ -59,11 +60,7 @@ impl WorkloadNameResolver<'_> {
                 let meant = may_hint.then(|| did_you_mean_hint(&name.text, names.map(String::as_str))).flatten();
                 let is_gap = meant.is_some() || !self.facts.covers_more || !may_hint;
                 self.hints_left -= usize::from(may_hint && is_gap);
-                let usual = if self.facts.has_task(&name.text) {
-                    "correct the name; for a CronJob, add one of its Jobs to the input, and name that"
-                } else {
-                    "correct the name, or remove the entry if the workload is gone"
-                };
+                let usual = "correct the name, or remove the entry if the workload is gone";
                 let help = meant.unwrap_or_else(|| usual.to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
                 let warning = self.facts.unused_override_warning(name.location, text, help);
@@ -92,7 +89,11 @@ impl<'f> UserOverridesByWorkload<'f> {
             WorkloadNameResolver { facts, indexes: VecMap::new(), gaps, hints_left: MAX_HINTS, messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), app.qualified_name()] {
-                resolver.indexes.entry(name).or_default().push(index);
+                let named = resolver.indexes.entry(name).or_default();
+                // A CronJob comes last, and leaves the name without a kind to any other workload.
+                if named.is_empty() || app.object.kind_name != CRON_JOB {
+                    named.push(index);
+                }
             }
         }
         let mut entries = VecMap::new();

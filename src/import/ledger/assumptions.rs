@@ -36,6 +36,7 @@ pub(in crate::import) fn describe(objects: &[Object<'_>]) -> Vec<String> {
     let phrases = [
         phrase("", &checks_pods, admits),
         phrase("", &may_run, "finish before the upgrade"),
+        phrase("", &is_scheduled, "have no Job during the upgrade"),
         phrase("the limits of ", &|it| !has_nodes && has_limits(it), "leave room for new nodes"),
     ];
     phrases.into_iter().flatten().collect_vec()
@@ -48,4 +49,8 @@ fn may_run(job: &Object<'_>) -> bool {
         && job.yaml.entries_at("status").next().is_none()
         && !job.yaml.is_true_at("spec.suspend")
         && HOOK_ANNOTATIONS.iter().all(|name| job.annotation(name).is_none())
+}
+
+fn is_scheduled(cron: &Object<'_>) -> bool {
+    cron.kind == Kind::CronJob && !cron.yaml.is_true_at("spec.suspend")
 }

@@ -7,7 +7,7 @@ mod unknown_kinds;
 use super::apps::namespaces::split_references;
 use serde::Serialize;
 
-use super::apps::{App, custom_resources};
+use super::apps::{App, cron_jobs, custom_resources};
 use super::cluster::readers::static_pods::is_static_pod;
 use super::message::{Message, code};
 use super::objects::kinds::{Kind, TERRAFORM_PSEUDO_API_GROUP};
@@ -83,6 +83,10 @@ impl Usage {
     ) -> Usage {
         let mut simulated = custom_resources::workload_owner_definitions(objects, apps);
         simulated.extend(apps.iter().flat_map(|app| app.pods.iter().chain([&app.object])).map(Object::definition));
+        let running = apps.iter().filter(|app| app.replicas.value > 0).map(|app| app.object.definition()).collect_set();
+        let has_job =
+            |cron: &&Object<'_>| cron_jobs::job_of(cron).is_some_and(|job| running.contains(&job.definition()));
+        simulated.extend(objects.iter().filter(has_job).map(Object::definition));
         let idle = cluster.idle_objects.iter().copied().collect_map();
         let reported = cluster.unsimulated_inputs.iter().filter_map(|gap| gap.object).collect_set();
         let usage = Usage { simulated, idle };

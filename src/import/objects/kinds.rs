@@ -291,7 +291,7 @@ impl Kind {
             | Kind::MachineConfigPool
             | Kind::LocalKindConfig => "read",
             Kind::Job => "read only if it has active pods",
-            Kind::CronJob => "skipped: schedules are not simulated",
+            Kind::CronJob => "read as one Job if it has a task_time; schedules are not simulated",
             Kind::Quota => "limits on pods, CPU and memory of a namespace",
             Kind::Irrelevant => "skipped: does not affect an upgrade",
             Kind::ManifestGenerator => "followed with --render, or else a gap",

@@ -7,7 +7,7 @@ use crate::config::{Item, Reader, code};
 use crate::scenario::loading::context::ReadContext;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
-use crate::scenario::workload::objects::ObjectName;
+use crate::scenario::workload::objects::{CRON_JOB, ObjectName};
 use crate::strategy::entry::TargetVersionUse;
 use crate::strategy::entry::descriptor::Platform;
 use crate::world::behaviour::preflight::{Level, PreflightRule};
@@ -139,13 +139,13 @@ pub(in crate::scenario) fn retired_pool(name: &str) -> PreflightProblem {
     PreflightProblem::warning(PreflightRule::RetiredPool, pool, problem, fix)
 }
 
-/// Finds the workload of each problem.
+/// Finds the workload of each problem. A CronJob has none, since it creates pods whether or not a run does.
 pub(in crate::scenario) fn link_workloads(problems: &mut [PreflightProblem], objects: &IdVec<AppId, ObjectName>) {
     if problems.is_empty() {
         return;
     }
     let apps = objects.entries().map(|(app, object)| (object.to_string(), app)).collect_map();
-    for problem in problems {
+    for problem in problems.iter_mut().filter(|problem| problem.object.kind != CRON_JOB) {
         problem.app = apps.get(&problem.object.to_string()).copied();
     }
 }

@@ -15,6 +15,8 @@ use crate::scenario::loading::load::Scenario;
 use crate::world::spec::app::{AppSpec, ORDINARY_WAIT, OnSigterm, PodController, SLOW_START_UP, slowest};
 use crate::world::spec::role::WorkloadRole;
 
+/// The `task_time` that a question offers for a Job that runs into the drains. An estimate.
+const LONG_JOB: Span = Span::mins(60);
 /// The longest time that a pod takes to start if the scenario sets no start-up time.
 const DEFAULT_START_UP_MAX: Span = Span::secs(2);
 /// The start-up time that the question offers first, unless a probe waits longer. An estimate.
@@ -212,6 +214,25 @@ guesses! {
         choices: Choices::Computed(offer_task_time),
         question: "How long does a pod need to finish its work?",
         help: "The longest job that it finishes after SIGTERM: 0s if it has none.",
+    }
+    IdleCronJob "cron-job" {
+        keys: &["replicas"],
+        worse: Worse::Edited(|edit| {
+            // A pattern of the facts file may have given it one.
+            edit.set_text("task_time", "none");
+            edit.map(&["replicas"], |_| 1)
+        }),
+        about: "that a CronJob has no Job during the upgrade",
+        claim: "CronJobs are idle during the upgrade",
+        statement: |it| format!("No Job of {} runs during the upgrade", it.names),
+        condition: Text("If one of its Jobs is running"),
+        options: &["task_time=TIME"],
+        fact: Fact::Key("task_time"),
+        choices: Choices::Computed(|_| offer_times("task_time", &[Span::ZERO, LONG_JOB])),
+        question: "For how long after the start of the upgrade can a Job of the CronJob run?",
+        help: "The latest end of its Job, from the start of the upgrade: 0s if you suspend it, or it is not due.",
+        details: "This is asked only of a CronJob whose Job fails at its first eviction, or has an annotation such as \
+            `karpenter.sh/do-not-disrupt`.",
     }
     StartUp "start-up" {
         keys: &["start_up"],

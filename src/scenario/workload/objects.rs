@@ -14,6 +14,9 @@ use crate::scenario::loading::load::Scenario;
 use crate::world::ids::AppId;
 use crate::world::spec::app::{AppSpec, PodController, WorkloadKind};
 
+/// The kind of an object whose workload is one of the Jobs that it creates.
+pub(crate) const CRON_JOB: &str = "CronJob";
+
 /// Identifies a Kubernetes object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]

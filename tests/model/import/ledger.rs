@@ -42,7 +42,10 @@ fn every_object_is_in_the_ledger_once() {
         "Deployment used, Service used, Service irrelevant, Secret irrelevant, CronJob irrelevant, Banner irrelevant, \
          Proxy gap, HorizontalPodAutoscaler irrelevant"
     );
-    assert!(imported.scenario.contains("unused = [\"Banner.example.com\"]"), "{}", imported.scenario);
+    let scenario: toml::Table = imported.scenario.parse().unwrap();
+    let unused = scenario["unused"].as_array().unwrap();
+    let first_words: Vec<_> = unused.iter().filter_map(|it| it.as_str()?.split(' ').next()).collect();
+    assert_eq!(first_words, ["CronJob", "Banner.example.com"]);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::base::words::abbreviated_list;
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::scenario::workload::objects::CRON_JOB;
 use crate::world::behaviour::preflight::PreflightRule;
 use standards::{Level, Pod, Violation};
 
@@ -57,6 +58,7 @@ pub(super) fn check_unseen(apps: &[App<'_>], given: &[PodTemplate<'_, '_>], inde
     let is_unseen = |app: &&App<'_>| {
         app.pods.is_empty()
             && app.replicas.value > 0
+            && app.object.kind_name != CRON_JOB
             && (app.table.has_key("sidecar") || !given.contains(&app.object.identity()))
     };
     let unseen = apps.iter().rev().filter(is_unseen).map(|app| (app.object.namespace, app.object.name)).collect_map();
