@@ -114,7 +114,9 @@ impl<'c, 'a> Context<'c, 'a> {
     /// The gap for an object of an unknown kind, unless nothing suggests that it matters.
     pub(super) fn gap(&self, object: &Object<'a>) -> Option<UnsimulatedInput> {
         let (evidence, fix) = self.evidence(object)?;
-        let message = format!("{} ({}) is not simulated, and it {evidence}", object.display_name(), object.api_version);
+        let mut message =
+            format!("{} ({}) is not simulated, and it {evidence}", object.display_name(), object.api_version);
+        message.extend(unmodelled::strategy_of_object(object).map(|name| format!("; its tool is --strategy {name}")));
         let mut gap = UnsimulatedInput::for_object(UnsimulatedInputKind::UnknownKind, object, message, fix);
         gap.old_id = unmodelled::is_accepted_together(object).then(|| format!("kind:{}", object.kind_name));
         if self.may_concern_cluster(object) {

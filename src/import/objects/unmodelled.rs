@@ -68,6 +68,7 @@ struct ClusterDefinition {
     what: String,
     kinds: Kinds,
     keys: Vec<String>,
+    strategy: Option<String>,
 }
 
 /// Pairs of a kind, which may be `*`, and an API group.
@@ -110,6 +111,7 @@ impl Table {
                 what: reader.required("what").string().unwrap_or_default().to_owned(),
                 kinds: Kinds::parse(&reader.optional("kinds")),
                 keys: reader.optional("keys").owned_names(),
+                strategy: reader.optional("strategy").string().map(str::to_owned),
             };
             reader.finish();
             entry
@@ -184,8 +186,16 @@ pub(crate) fn concerns_only_workloads(object: &Object<'_>) -> bool {
 
 /// What the object defines, if it is a cluster definition that the import cannot read.
 pub(crate) fn cluster_of_object(object: &Object<'_>) -> Option<&'static str> {
-    let found = TABLE.clusters.iter().find(|entry| entry.kinds.contains(object.api_group(), object.kind_name));
-    found.map(|entry| entry.what.as_str())
+    cluster_entry(object).map(|entry| entry.what.as_str())
+}
+
+/// The strategy of the tool whose cluster definition the object is, if the import cannot read that.
+pub(crate) fn strategy_of_object(object: &Object<'_>) -> Option<&'static str> {
+    cluster_entry(object)?.strategy.as_deref()
+}
+
+fn cluster_entry(object: &Object<'_>) -> Option<&'static ClusterDefinition> {
+    TABLE.clusters.iter().find(|entry| entry.kinds.contains(object.api_group(), object.kind_name))
 }
 
 /// Like [`cluster_of_object`], for a document without a kind.

@@ -9,8 +9,8 @@ pub(crate) mod reader;
 use super::{Cluster, UpgradeTool};
 use crate::base::Collect;
 use crate::import::message::{Message, code};
-use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::objects::{Object, unmodelled};
 use crate::import::output::gaps::UnsimulatedInputKind;
 use crate::import::output::tables::{Origin, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
@@ -22,6 +22,15 @@ const TOOL_BY_KIND: [(Kind, &str); 2] =
 
 /// Takes the tool, and its target, from the tool's own objects if the nodes show neither.
 pub(super) fn detect_tool(cluster: &mut Cluster, objects: &[Object<'_>]) {
+    // An exported definition may be one of many that a management cluster stores.
+    let definitions = objects.iter().filter(|object| !object.is_exported_from_cluster());
+    let mut defined =
+        definitions.filter_map(|object| Some((unmodelled::strategy_of_object(object)?, object.kind_name)));
+    if let Some((name, kind)) = defined.next() {
+        cluster
+            .strategy
+            .get_or_insert_with(|| UpgradeTool::from_assumed_name(name, &format!("the input has a {kind}")));
+    }
     let has = |kind: Kind| objects.iter().any(|object| object.kind == kind);
     let found = if objects.iter().any(plans::upgrades_kubernetes) {
         UpgradeTool::from_assumed_name(plans::STRATEGY, "the input has a Plan that upgrades K3s or RKE2")
