@@ -80,7 +80,7 @@ pub(in crate::import) enum Trait {
     ReverseProxy,
     /// It configures proxies or agents, which keep working without it.
     ProxyControlPlane,
-    /// It applies what a repository holds, and applications keep running without it.
+    /// It applies a desired state, such as that of a repository, and applications keep running without it.
     Reconciler,
     /// It sets the replicas of another workload by the size of the cluster.
     ProportionalScaler,
