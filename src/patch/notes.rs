@@ -32,6 +32,8 @@ pub(super) fn rollout_behavior_warning(workload: &Object<'_>) -> Option<&'static
     if is_held_back {
         return Some("a new pod template does not replace all running pods. Replace them before the upgrade.");
     }
-    (workload.yaml.text_at("spec.strategy.type") == Some("Recreate"))
+    let mut types = ["spec.strategy.type", "spec.updateStrategy.type"].into_iter();
+    types
+        .any(|path| workload.yaml.text_at(path) == Some("Recreate"))
         .then_some("strategy Recreate stops all pods when the patch is applied, which is an outage.")
 }

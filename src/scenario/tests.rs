@@ -338,7 +338,7 @@ fn etcd_version_and_pre_vote_default_from_the_kubernetes_version() {
     let odd = parse_with_overrides(&["cluster.version.from=\"1.99.0\"", "cluster.version.to=\"1.99.0\""])
         .expect("allowed")
         .spec;
-    assert_eq!(odd.control_plane.etcd.from.to_string(), "3.7.0", "an unknown Kubernetes version gets the newest etcd");
+    assert_eq!(odd.control_plane.etcd.from.to_string(), "3.7.3", "an unknown Kubernetes version gets the newest etcd");
 }
 
 #[test]

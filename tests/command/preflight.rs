@@ -201,6 +201,16 @@ fn a_pending_on_delete_revision_is_a_warning() {
 }
 
 #[test]
+fn a_strategy_that_keeps_the_version_warns_only_of_a_target_that_was_asked_for() {
+    let dir = with_input(&deployment("image: web", ""));
+    let warns = |options: &str| {
+        let output = dir.run(&format!("check in.yaml --strategy kured --from 1.37 {options}"));
+        output.assert_code(0).stderr.contains("E0202")
+    };
+    assert_eq!([warns(""), warns("--to 1.38")], [false, true]);
+}
+
+#[test]
 fn a_runtime_is_judged_unless_the_distribution_brings_its_own() {
     let old = nodes("kubeletVersion: v1.25.1, containerRuntimeVersion: 'containerd://1.5.9'");
     assert_findings(&old, "--to 1.26 --strategy kubeadm", &["blocks node-requirements:nodes:cri-v1"]);

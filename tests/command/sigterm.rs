@@ -13,6 +13,10 @@ fn assumed_sigterm_behaviour(pod: &str) -> OnSigterm {
 }
 
 fn behaviour_with(metadata: &str, pod: &str) -> OnSigterm {
+    behaviour_under(&ImportOptions::default(), metadata, pod)
+}
+
+fn behaviour_under(options: &ImportOptions, metadata: &str, pod: &str) -> OnSigterm {
     let text = format!(
         "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web, {metadata}}},\n\
          spec: {{selector: {{matchLabels: {{a: b}}}},\n\
@@ -21,7 +25,7 @@ fn behaviour_with(metadata: &str, pod: &str) -> OnSigterm {
          spec: {{selector: {{a: b}}, ports: [{{port: 80}}]}}}}\n"
     );
     let files = InputFiles::of_text("web.yaml", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let imported = import(&files, &ImportOptions::default()).expect("the import succeeds");
+    let imported = import(&files, options).expect("the import succeeds");
     let scenario = parse("web", &imported.scenario, &[]);
     scenario.spec().apps.iter().next().expect("one workload").on_sigterm
 }
@@ -30,6 +34,9 @@ fn behaviour_with(metadata: &str, pod: &str) -> OnSigterm {
 fn a_stop_signal_counts_only_if_an_api_server_kept_it() {
     let pod = "containers: [{name: web, image: shop/web, command: [nginx], lifecycle: {stopSignal: SIGQUIT}}]";
     assert_eq!([behaviour_with("", pod), behaviour_with("uid: a", pod)], [Exit, CloseIdle]);
+    let mut from_1_38 = ImportOptions::default();
+    from_1_38.to = Some("1.39".to_owned());
+    assert_eq!(behaviour_under(&from_1_38, "", pod), CloseIdle);
 }
 
 #[test]

@@ -335,14 +335,9 @@ fn etcd_and_cgroup_prerequisites_are_reported_without_a_run() {
 }
 
 #[test]
-fn unknown_newer_version_runs_with_a_warning() {
-    let scenario = upgrade_scenario("1.37", "1.38.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
-    assert!(
-        scenario
-            .warnings
-            .messages()
-            .any(|said| said.contains("Kubernetes 1.38 is newer than the versions that rollproof knows"))
-    );
+fn unknown_newer_version_runs_with_a_gap() {
+    let scenario = upgrade_scenario("1.98", "1.99.0-beta.1", "[app.web]\n[strategy]\nname = \"eks-managed\"\n");
     let outcome = run(&scenario, 1);
     assert_eq!((outcome.upgrade.result, outcome.verdict), (UpgradeResult::Completed, Verdict::Holds));
+    assert!(scenario.gaps.iter().any(|gap| gap.id == "version:1.99"));
 }

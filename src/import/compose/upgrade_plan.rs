@@ -14,6 +14,7 @@ use crate::import::syntax::versions::{next_minor, parse_partial_version, parse_v
 use crate::scenario::commands::manifests::RunbookMarks;
 use crate::scenario::guesses::row::Guess;
 use crate::strategy::catalog;
+use crate::strategy::entry::TargetVersionUse;
 
 /// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
 #[derive(Clone, Copy, Debug)]
@@ -136,7 +137,13 @@ pub(in crate::import) fn add_version_keys(table: &mut ScenarioTable, cluster: &C
     table.add_line("version.from", from.value.to_string(), from.origin);
     let is_pinned = |text: &str| parse_partial_version(text) == Some((to.value, true));
     let has_patch = request.statements().versions().any(is_pinned);
+    let strategy = catalog::find(choose_strategy(cluster, request).value);
+    let is_ignored = strategy.is_ok_and(|it| it.target == TargetVersionUse::Ignored);
+    let is_assumed = matches!(to.origin, Origin::Guessed(..));
     table.add_line("version.to", to.value.to_text(has_patch), to.origin);
+    if is_ignored && is_assumed {
+        table.add_assumed(Basis::Derived, "version.to_is_assumed", true, "the strategy keeps the version");
+    }
 }
 
 /// The strategy for input that names no provider and no upgrade tool.

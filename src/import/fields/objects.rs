@@ -69,6 +69,11 @@ const REVISION_HISTORY_FIELD_RULE: FieldRule =
 const PAUSED_FIELD_RULE: FieldRule =
     harmless_fields("paused", "rollouts of this workload are simulated as if it were not paused")
         .report_only_when(|it| it.is_enabled());
+const GROUP_SCHEDULING_FIELD_RULE: FieldRule = unsupported_risky_fields(
+    "scheduling",
+    "the pods are scheduled and disrupted as a group",
+    "check that the nodes have room for the group during a drain",
+);
 const UPDATE_STRATEGY_FIELD_RULES: FieldRuleSet = &[
     simulated_fields_rule("type"),
     nested_fields_rule("rollingUpdate", &[simulated_fields_rule("maxSurge maxUnavailable")]),
@@ -84,6 +89,7 @@ const DEPLOYMENT_FIELD_RULES: FieldRuleSet = &[
         &[
             simulated_fields_rule("minReadySeconds progressDeadlineSeconds replicas selector"),
             nested_fields_rule("strategy", UPDATE_STRATEGY_FIELD_RULES),
+            GROUP_SCHEDULING_FIELD_RULE,
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
             PAUSED_FIELD_RULE,
@@ -121,10 +127,7 @@ const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
         "spec",
         &[
             simulated_fields_rule("minReadySeconds ordinals podManagementPolicy replicas selector"),
-            nested_fields_rule(
-                "updateStrategy",
-                &[simulated_fields_rule("type"), nested_fields_rule("rollingUpdate", PARTITIONED_UPDATE_FIELD_RULES)],
-            ),
+            nested_fields_rule("updateStrategy", STATEFUL_UPDATE_FIELD_RULES),
             nested_fields_rule("volumeClaimTemplates", PVC_FIELD_RULES),
             POD_TEMPLATE_FIELD_RULE,
             REVISION_HISTORY_FIELD_RULE,
@@ -134,7 +137,15 @@ const STATEFUL_SET_FIELD_RULES: FieldRuleSet = &[
     ),
 ];
 
-const PARTITIONED_UPDATE_FIELD_RULES: FieldRuleSet = &[simulated_fields_rule("partition maxUnavailable")];
+const STATEFUL_UPDATE_FIELD_RULES: FieldRuleSet = &[
+    unsupported_risky_fields(
+        "type",
+        "with `Recreate`, a rollout stops all pods at once, but a rolling update is simulated",
+        "check that nothing changes the pod template during the upgrade",
+    )
+    .report_only_when(|field| field.is_one_of(&["Recreate"])),
+    nested_fields_rule("rollingUpdate", &[simulated_fields_rule("partition maxUnavailable")]),
+];
 
 const DAEMON_SET_FIELD_RULES: FieldRuleSet = &[
     TYPE_META_RULE,
@@ -159,6 +170,7 @@ const JOB_FIELD_RULES: FieldRuleSet = &[
         "spec",
         &[
             simulated_fields_rule("backoffLimit backoffLimitPerIndex parallelism podFailurePolicy selector"),
+            GROUP_SCHEDULING_FIELD_RULE,
             POD_TEMPLATE_FIELD_RULE,
             irrelevant_fields(
                 "activeDeadlineSeconds completionMode completions managedBy manualSelector maxFailedIndexes \
@@ -350,6 +362,7 @@ const NODE_FIELD_RULES: FieldRuleSet = &[
             ),
             irrelevant_fields("configSource externalID", "the kubelet no longer reads them"),
             irrelevant_fields("podCIDR podCIDRs", "addresses"),
+            irrelevant_fields("podPreemptionPolicy", "it applies only when a running pod is resized"),
         ],
     ),
     // Ignore unknown fields in a Node's `status`: it configures nothing, so they cannot change an upgrade.

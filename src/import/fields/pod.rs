@@ -84,6 +84,19 @@ const POD_SPEC_FIELD_RULES: FieldRuleSet = &[
         "a replacement pod stays Pending until a controller removes the gate",
         "add the controller's delay to `start_up` in the imported scenario",
     ),
+    unsupported_risky_fields(
+        "schedulingGroup",
+        "a replacement pod may stay Pending until its whole group fits",
+        "check that the nodes have room for the group during a drain",
+    ),
+    unsupported_risky_fields(
+        "evictionResponders",
+        "a controller decides when the pod leaves, if the drain uses an EvictionRequest",
+        "check that the responders let a drain finish",
+    )
+    .report_only_when(|field| field.is_on_drained_pod()),
+    unsupported_risky_fields("podNetwork", "an isolated pod gets no traffic", "check that no Service needs the pod")
+        .report_only_when(|field| !field.is_one_of(&["Default"])),
     irrelevant_fields("priority", "admission derives it from the PriorityClass"),
     irrelevant_fields("activeDeadlineSeconds restartPolicy", "they apply with or without an upgrade"),
     irrelevant_fields("ephemeralContainers", "they have no requests, ports or probes"),
@@ -115,8 +128,8 @@ const CONTAINER_FIELD_RULES: FieldRuleSet = &[
         .report_only_when(|field| field.is_one_of(&["Never"])),
     irrelevant_fields("resizePolicy restartPolicyRules", "they apply with or without an upgrade"),
     irrelevant_fields(
-        "securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty volumeDevices \
-         volumeMounts workingDir",
+        "hostCgroupNamespace securityContext stdin stdinOnce terminationMessagePath terminationMessagePolicy tty \
+         volumeDevices volumeMounts workingDir",
         "the environment of the process",
     ),
 ];

@@ -10,6 +10,7 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::YamlRef;
+use crate::world::behaviour::STOP_SIGNAL_MINOR;
 use crate::world::behaviour::preflight::Level;
 use crate::world::behaviour::preflight::PreflightRule::RemovedFeature;
 
@@ -37,7 +38,8 @@ pub(super) fn check(templates: &[PodTemplate<'_, '_>], index: &ObjectIndex<'_>, 
         let is_used = |row: &&&Volume| row.provisioner.iter().chain([&row.field]).any(|it| used.contains(it.as_str()));
         problems.extend(rows.iter().filter(is_used).flat_map(|row| removed_volume(template, row, from)));
         problems.extend(docker_socket(template).filter(|_| from.minor < DOCKERSHIM_REMOVED_IN));
-        problems.extend(seccomp_annotation(template).into_iter().chain(stop_signal(template)));
+        problems.extend(seccomp_annotation(template));
+        problems.extend(stop_signal(template).filter(|_| from.minor < STOP_SIGNAL_MINOR));
     }
     problems
 }
@@ -101,11 +103,12 @@ fn seccomp_annotation(template: &PodTemplate<'_, '_>) -> Option<Problem> {
     (!has_field).then(|| Problem { since: Some(SECCOMP_IGNORED_SINCE), ..problem.about("seccomp") })
 }
 
-/// The feature gate is alpha in 1.36. A live object that has the field shows that the gate is on.
-/// Source: kubernetes `pkg/features/kube_features.go`.
+/// An API server without the feature gate drops the field for good. A live object that has it shows the gate is on.
 fn stop_signal(template: &PodTemplate<'_, '_>) -> Option<Problem> {
     template.containers().find_map(|it| it.get("lifecycle.stopSignal"))?;
-    let text = "lifecycle.stopSignal is ignored unless the feature gate ContainerStopSignals is on".to_owned();
+    let text = format!(
+        "before 1.{STOP_SIGNAL_MINOR}, lifecycle.stopSignal is ignored without the feature gate ContainerStopSignals"
+    );
     let problem = Problem::of_pods(RemovedFeature, template, text, "set STOPSIGNAL in the image instead");
     (!template.owner.is_exported_from_cluster()).then(|| problem.about("stopSignal"))
 }

@@ -4,21 +4,48 @@
 //! Source: kubernetes/kops `docs/releases/1.37-NOTES.md`, as of August 2026.
 
 use super::problem::Problem;
+use super::tables::{KopsSetting, TABLES, leading_version};
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::preflight::{Level, PreflightRule};
 
-/// The minor version of kOps that removes both settings.
+/// The minor version of kOps that removes gossip DNS and the Classic Load Balancer.
 const REMOVED_IN: u16 = 37;
 const GOSSIP_SUFFIX: &str = ".k8s.local";
 const DNS_TYPE_PATHS: [&str; 2] = ["spec.topology.dns.type", "spec.networking.topology.dns"];
 
-pub(super) fn check(cluster: &Object<'_>) -> Vec<Problem> {
-    if cluster.kind != Kind::KopsCluster {
+pub(super) fn check(object: &Object<'_>) -> Vec<Problem> {
+    if ![Kind::KopsCluster, Kind::KopsInstanceGroup].contains(&object.kind) {
         return Vec::new();
     }
+    let mut problems = TABLES.kops.iter().filter_map(|row| refused_field(object, row)).collect_vec();
+    if object.kind == Kind::KopsCluster {
+        problems.extend(refused_defaults(object));
+    }
+    problems
+}
+
+fn refused(object: &Object<'_>, setting: &str, fix: &str, since: u16) -> Problem {
+    let text = format!("it uses {setting}, which kOps 1.{since} refuses");
+    let problem = Problem::of_object(PreflightRule::ToolRequirements, object, text, fix);
+    Problem { level: Level::Failure, since: Some(since), ..problem }
+}
+
+fn refused_field(object: &Object<'_>, row: &KopsSetting) -> Option<Problem> {
+    let field = object.yaml.get(&row.path).filter(|field| !field.node.is_null())?;
+    if let Some(below) = &row.below
+        && leading_version(field.text()?)? >= leading_version(below)?
+    {
+        return None;
+    }
+    let problem = refused(object, &row.setting, &row.fix, row.since).about(&row.topic);
+    Some(Problem { location: Some(field.location()), ..problem })
+}
+
+/// The settings that a Cluster can have without stating them.
+fn refused_defaults(cluster: &Object<'_>) -> Vec<Problem> {
     let classic = has_classic_balancer(cluster.yaml).then_some((
         "api-load-balancer",
         "a Classic Load Balancer for the API",
@@ -29,12 +56,8 @@ pub(super) fn check(cluster: &Object<'_>) -> Vec<Problem> {
         "gossip DNS",
         "set spec.topology.dns.type to None with your present kOps, and roll the nodes",
     ));
-    let refused = |(topic, setting, fix): (&str, &str, &str)| {
-        let text = format!("it uses {setting}, which kOps 1.{REMOVED_IN} refuses");
-        let problem = Problem::of_object(PreflightRule::ToolRequirements, cluster, text, fix);
-        Problem { level: Level::Failure, since: Some(REMOVED_IN), ..problem.about(topic) }
-    };
-    classic.into_iter().chain(gossip).map(refused).collect_vec()
+    let found = classic.into_iter().chain(gossip);
+    found.map(|(topic, setting, fix)| refused(cluster, setting, fix, REMOVED_IN).about(topic)).collect_vec()
 }
 
 /// A load balancer on AWS without a class is a Classic one.

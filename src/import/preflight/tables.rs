@@ -14,7 +14,7 @@ pub(super) static TABLES: LazyLock<Tables> =
 #[serde(deny_unknown_fields)]
 pub(super) struct Tables {
     pub(super) volume: Vec<Volume>,
-    pub(super) flag: Vec<RemovedFlag>,
+    pub(super) kops: Vec<KopsSetting>,
     pub(super) node: Vec<NodeRequirement>,
     pub(super) node_image: Vec<NodeImage>,
     pub(super) system: Vec<Product>,
@@ -40,10 +40,13 @@ pub(super) struct Volume {
 }
 
 #[derive(Deserialize)]
-pub(super) struct RemovedFlag {
-    pub(super) component: String,
-    pub(super) name: String,
+pub(super) struct KopsSetting {
+    pub(super) topic: String,
+    pub(super) path: String,
+    pub(super) below: Option<String>,
     pub(super) since: u16,
+    pub(super) setting: String,
+    pub(super) fix: String,
 }
 
 #[derive(Deserialize)]
@@ -70,7 +73,8 @@ pub(super) struct NodeImage {
 #[derive(Deserialize)]
 pub(super) struct Registry {
     pub(super) prefix: String,
-    kept_tag: Option<String>,
+    #[serde(default)]
+    kept_latest: Vec<String>,
     #[serde(default)]
     kept_prefixes: Vec<String>,
     pub(super) level: Level,
@@ -81,7 +85,8 @@ pub(super) struct Registry {
 impl Registry {
     pub(super) fn has_retired(&self, repository: &str, tag: &str) -> bool {
         let is_kept = self.kept_prefixes.iter().any(|prefix| repository.starts_with(prefix));
-        repository.starts_with(&self.prefix) && !is_kept && self.kept_tag.as_deref() != Some(tag)
+        let is_served = tag == "latest" && self.kept_latest.iter().any(|name| name == repository);
+        repository.starts_with(&self.prefix) && !is_kept && !is_served
     }
 }
 
@@ -142,6 +147,13 @@ mod tests {
             );
         }
         assert!(TABLES.node.iter().flat_map(|row| &row.below).all(|below| leading_version(below).is_some()));
+        assert!(TABLES.kops.iter().flat_map(|row| &row.below).all(|below| leading_version(below).is_some()));
+    }
+
+    #[test]
+    fn the_tables_are_reviewed_for_the_newest_version() {
+        let reviewed = format!("# Reviewed for Kubernetes 1.{}.", crate::world::behaviour::NEWEST_MINOR);
+        assert!(include_str!("tables.toml").lines().any(|line| line == reviewed), "see CONTRIBUTING.md");
     }
 
     #[test]

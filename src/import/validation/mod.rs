@@ -37,8 +37,8 @@ enum Scope {
     Whole,
     /// A complete manifest with the API version of the schema.
     Current,
-    /// kubectl sends the object, decoded and with its defaults, to a cluster of this minor version.
-    Request(u16),
+    /// kubectl sends the object, decoded and with its defaults, to a cluster.
+    Request,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ pub(super) fn report(
     let known_gaps = tables.iter().flat_map(|table| &table.unsimulated_inputs).map(|gap| gap.id.clone()).collect_set();
     let manifests = objects.iter().filter(|_| files.live_cluster.is_none());
     let mut rejected = Vec::new();
-    for rejection in manifests.filter_map(|object| validate(*object, files)).flatten() {
+    for rejection in manifests.filter_map(|object| validate(*object, files, version)).flatten() {
         rejected.push(rejection.warning(names));
         match (rejection.gap().filter(|gap| !known_gaps.contains(&gap.id)), tables.first_mut()) {
             (Some(gap), Some(table)) => table.unsimulated_inputs.push(gap),
@@ -100,10 +100,10 @@ pub(super) fn field_errors(node: YamlNode, json: &Json, minor: u16) -> Vec<Strin
     let documents = [Document { file_index: 0, node }];
     let Some(object) = FlattenedObjects::from_documents(&documents).objects.pop() else { return Vec::new() };
     let Some(kind) = SCHEMA.kinds.iter().find(|kind| kind.name == object.kind_name) else { return Vec::new() };
-    Walk::run(object, kind.type_name, Scope::Request(minor)).iter().map(|it| it.field_error(json)).collect_vec()
+    Walk::run(object, kind.type_name, Scope::Request, minor).iter().map(|it| it.field_error(json)).collect_vec()
 }
 
-fn validate<'a>(object: Object<'a>, files: &InputFiles) -> Option<Vec<Rejection<'a>>> {
+fn validate<'a>(object: Object<'a>, files: &InputFiles, version: Version) -> Option<Vec<Rejection<'a>>> {
     if matches!(object.kind, Kind::Irrelevant | Kind::Other | Kind::KnownCustomResource | Kind::RoutingConfig) {
         return None;
     }
@@ -123,7 +123,7 @@ fn validate<'a>(object: Object<'a>, files: &InputFiles) -> Option<Vec<Rejection<
     } else {
         Scope::Current
     };
-    Some(Walk::run(object, kind.type_name, scope))
+    Some(Walk::run(object, kind.type_name, scope, version.minor))
 }
 
 impl Rejection<'_> {

@@ -23,6 +23,26 @@ pub(in crate::import) struct ApiKind {
 pub(in crate::import) struct ApiType {
     pub(in crate::import) fields: VecMap<&'static str, Shape>,
     pub(super) rules: Rules,
+    additions: Vec<Addition>,
+}
+
+/// A field, or a value of one, that came after the version against which the import and kubectl are tested.
+struct Addition {
+    minor: u16,
+    field: &'static str,
+    value: Option<&'static str>,
+}
+
+impl ApiType {
+    /// The first minor version with `field`, or with its `value`, if that is a recent addition.
+    pub(in crate::import) fn added_in(&self, field: &str, value: Option<&str>) -> Option<u16> {
+        self.additions.iter().find(|it| it.field == field && it.value == value).map(|it| it.minor)
+    }
+
+    /// The shape of `field`, if Kubernetes 1.`minor` has it.
+    pub(in crate::import) fn field_in(&self, field: &str, minor: u16) -> Option<&Shape> {
+        self.fields.get(field).filter(|_| self.added_in(field, None).is_none_or(|since| since <= minor))
+    }
 }
 
 /// The values that a field can have.
@@ -65,7 +85,12 @@ impl Schema {
                 ["type", name, ref fields @ ..] => {
                     let fields = fields.iter().copied().map(parse_field).collect_map();
                     let rules = rules.remove(name).unwrap_or_default();
-                    schema.types.insert(name, ApiType { fields, rules });
+                    schema.types.insert(name, ApiType { fields, rules, additions: Vec::new() });
+                }
+                ["new", minor, name, field, ref value @ ..] => {
+                    let minor = minor.parse().expect("a test parses the embedded fields");
+                    let api_type = schema.types.get_mut(name).expect("the types come first");
+                    api_type.additions.push(Addition { minor, field, value: value.first().copied() });
                 }
                 _ => {}
             }
@@ -114,6 +139,11 @@ impl Shape {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_fields_cover_the_newest_version() {
+        assert!(crate::world::behaviour::is_generated_for_newest(include_str!("api_fields.txt")));
+    }
 
     #[test]
     fn every_rule_names_a_field_of_the_api() {

@@ -7,6 +7,7 @@ use crate::base::{Collect, VecSet};
 use crate::config::{Resource, nearest};
 use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
+use crate::world::behaviour::NEWEST_MINOR;
 
 /// The API server writes these fields itself, and the parser drops the value of the first.
 const SKIPPED_KEYS: [&str; 2] = ["managedFields", "status"];
@@ -15,20 +16,22 @@ const SKIPPED_KEYS: [&str; 2] = ["managedFields", "status"];
 #[derive(Clone, Copy)]
 struct Field<'a> {
     key: &'a str,
-    rules: &'static Rules,
+    owner: &'static ApiType,
     /// Whether an empty string stands for the default.
     may_be_blank: bool,
 }
 
 impl<'a> Field<'a> {
-    fn new(key: &'a str, rules: &'static Rules) -> Field<'a> {
-        Field { key, rules, may_be_blank: rules.not_blank.iter().all(|other| other != key) }
+    fn new(key: &'a str, owner: &'static ApiType) -> Field<'a> {
+        Field { key, owner, may_be_blank: owner.rules.not_blank.iter().all(|other| other != key) }
     }
 }
 
 pub(super) struct Walk<'a> {
     object: Object<'a>,
     scope: Scope,
+    /// The minor version of the API server.
+    minor: u16,
     path: Vec<&'a str>,
     /// The index in each list on the way, with the length that `path` has at that list.
     indexes: Vec<(usize, usize)>,
@@ -36,8 +39,8 @@ pub(super) struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    pub(super) fn run(object: Object<'a>, type_name: &'static str, scope: Scope) -> Vec<Rejection<'a>> {
-        let mut walk = Walk { object, scope, path: Vec::new(), indexes: Vec::new(), found: Vec::new() };
+    pub(super) fn run(object: Object<'a>, type_name: &'static str, scope: Scope, minor: u16) -> Vec<Rejection<'a>> {
+        let mut walk = Walk { object, scope, minor, path: Vec::new(), indexes: Vec::new(), found: Vec::new() };
         walk.visit_struct(object.yaml, type_name);
         walk.check_name(type_name);
         walk.found
@@ -75,7 +78,7 @@ impl<'a> Walk<'a> {
     }
 
     fn is_request(&self) -> bool {
-        matches!(self.scope, Scope::Request(_))
+        self.scope == Scope::Request
     }
 
     /// Gives the last rejection of a request the API server's words.
@@ -121,8 +124,8 @@ impl<'a> Walk<'a> {
         let before = self.found.len();
         for (key, value) in yaml.map_entries().filter(|(key, _)| !SKIPPED_KEYS.contains(key)) {
             self.path.push(key);
-            match api_type.fields.get(key) {
-                Some(shape) => self.visit(value, shape, Field::new(key, &api_type.rules)),
+            match api_type.field_in(key, self.minor) {
+                Some(shape) => self.visit(value, shape, Field::new(key, api_type)),
                 None if self.is_request() => {}
                 None => self.reject_unknown(key, value, api_type),
             }
@@ -135,8 +138,8 @@ impl<'a> Walk<'a> {
         }
         self.check_presence(yaml, &api_type.rules);
         let mut rules = relations::rules(type_name, yaml);
-        if let Scope::Request(minor) = self.scope {
-            rules.extend(requests::rules(type_name, yaml, minor));
+        if self.is_request() {
+            rules.extend(requests::rules(type_name, yaml, self.minor));
         }
         for rule in rules.iter().filter(|rule| rule.is_broken) {
             let answer = rule.answer.filter(|_| self.is_request());
@@ -151,14 +154,18 @@ impl<'a> Walk<'a> {
 
     /// Another version of the API may have the field, unless it looks like a misspelling.
     fn reject_unknown(&mut self, key: &str, value: YamlRef<'a>, api_type: &ApiType) {
+        if let Some(since) = api_type.added_in(key, None) {
+            let problem = format!("is an unknown field before Kubernetes 1.{since}");
+            return self.reject(value, Flaw::Omission, problem, "remove it, or give the cluster's version with --from");
+        }
         match nearest(key, api_type.fields.keys().copied()) {
             // An API server has accepted an exported object, so its fields are not misspelled.
             Some(meant) if self.scope >= Scope::Fragment && !self.object.is_exported_from_cluster() => {
                 self.reject(value, Flaw::Syntax, "is an unknown field", format!("did you mean `{meant}`?"));
             }
             Some(_) | None => {
-                let help = "check its indentation; a version after 1.34 may know it";
-                self.reject(value, Flaw::Omission, "is an unknown field in Kubernetes 1.34", help);
+                let problem = format!("is an unknown field in Kubernetes 1.{NEWEST_MINOR}");
+                self.reject(value, Flaw::Omission, problem, "check its indentation; a later version may know it");
             }
         }
     }
@@ -209,7 +216,7 @@ impl<'a> Walk<'a> {
     }
 
     fn visit_map(&mut self, yaml: YamlRef<'a>, shape: &'static Shape, field: Field<'a>) {
-        let has_labels = field.rules.format.get(field.key) == Some(&Format::Labels);
+        let has_labels = field.owner.rules.format.get(field.key) == Some(&Format::Labels);
         for (key, value) in yaml.map_entries() {
             self.path.push(key);
             if has_labels && !self.is_placeholder(key) && !Format::LabelKey.accepts(Scalar::Text(key)) {
@@ -242,7 +249,7 @@ impl<'a> Walk<'a> {
         if may_be_blank && scalar == Scalar::Text("") && *shape != Shape::Quantity {
             return;
         }
-        if let Some(format) = field.rules.format.get(field.key).filter(|format| !format.accepts(scalar)) {
+        if let Some(format) = field.owner.rules.format.get(field.key).filter(|format| !format.accepts(scalar)) {
             if *shape == Shape::IntOrString && yaml.is_quoted() && yaml.as_int().is_some() {
                 return self.reject_quoted(yaml);
             }
@@ -262,22 +269,23 @@ impl<'a> Walk<'a> {
         }
     }
 
-    fn check_range(&mut self, yaml: YamlRef<'a>, number: i64, Field { key, rules, .. }: Field<'a>) {
-        if let Some(min) = rules.min.get(key).filter(|min| number < **min) {
+    fn check_range(&mut self, yaml: YamlRef<'a>, number: i64, Field { key, owner, .. }: Field<'a>) {
+        if let Some(min) = owner.rules.min.get(key).filter(|min| number < **min) {
             self.reject(yaml, Flaw::Value, format!("is below {min}"), "raise it");
             self.answer(&format!("Invalid value: {number}: must be greater than or equal to {min}"));
         }
-        if let Some(max) = rules.max.get(key).filter(|max| number > **max) {
+        if let Some(max) = owner.rules.max.get(key).filter(|max| number > **max) {
             self.reject(yaml, Flaw::Value, format!("is above {max}"), "lower it");
             self.answer(&format!("Invalid value: {number}: must be less than or equal to {max}"));
         }
     }
 
-    fn check_choice(&mut self, yaml: YamlRef<'a>, text: &str, shape: &Shape, Field { key, rules, .. }: Field<'a>) {
-        let choices = match rules.choices.get(key) {
+    fn check_choice(&mut self, yaml: YamlRef<'a>, text: &str, shape: &Shape, Field { key, owner, .. }: Field<'a>) {
+        let mut choices = match owner.rules.choices.get(key) {
             Some(choices) => choices.iter().map(String::as_str).collect_vec(),
             None => shape.choices().to_vec(),
         };
+        choices.retain(|choice| owner.added_in(key, Some(choice)).is_none_or(|since| since <= self.minor));
         if !choices.is_empty() && !choices.contains(&text) {
             self.reject(yaml, Flaw::Value, "has an unknown value", format!("use one of {}", choices.join(", ")));
             self.answer(&format!("Unsupported value: {{}}: supported values: \"{}\"", choices.join("\", \"")));

@@ -204,6 +204,7 @@ impl Scenario {
         gaps.extend(self.spec.apps.ids().filter_map(|app| self.abandoned_task_gap(app)));
         gaps.extend(self.datastore_gap());
         gaps.extend(self.no_pods_gap());
+        gaps.extend(self.unknown_version_gap());
         gaps.extend(self.setting_gaps());
         for gap in gaps {
             self.gaps.push(self.with_acceptance(gap));

@@ -1,6 +1,6 @@
 //! Resolves the ids and patterns that a user accepts: on the command line, in a scenario and in a facts file.
 
-use super::{cutover, etcd, idle, preflight, spare_connections};
+use super::{cutover, etcd, idle, preflight, spare_connections, version};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{matches_wildcard, nearest};
 use crate::observe::invariants::{self, ACCEPTABLE_INVARIANTS};
@@ -105,7 +105,9 @@ impl Resolver {
 
     fn matches_other_id(&self, pattern: &str) -> bool {
         // These gaps are known only once the scenario is built or has run.
-        let is_later = [idle::FAULT_PREFIX, idle::SETTING_PREFIX].iter().any(|prefix| pattern.starts_with(prefix));
+        let is_later = [idle::FAULT_PREFIX, idle::SETTING_PREFIX, version::GAP_PREFIX]
+            .iter()
+            .any(|prefix| pattern.starts_with(prefix));
         is_later || self.other_ids.iter().any(|id| matches_wildcard(pattern, id))
     }
 

@@ -10,4 +10,5 @@ pub(crate) mod ids;
 pub(crate) mod preflight;
 mod spare_connections;
 pub(super) mod unread_pdbs;
+mod version;
 pub(super) mod warnings;

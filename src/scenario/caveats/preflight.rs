@@ -169,10 +169,15 @@ impl Scenario {
         }
     }
 
+    /// The version that the upgrade ends at.
+    pub(crate) fn final_version(&self) -> Version {
+        let plane = &self.spec.control_plane;
+        if self.plan.strategy.entry.target == TargetVersionUse::Ignored { plane.from } else { plane.to }
+    }
+
     /// The pre-flight problems of the version that the upgrade ends at, each with its index in `preflight`.
     pub(crate) fn preflight_at_target(&self) -> impl Iterator<Item = (usize, &PreflightProblem)> {
-        let plane = &self.spec.control_plane;
-        let target = if self.plan.strategy.entry.target == TargetVersionUse::Ignored { plane.from } else { plane.to };
+        let target = self.final_version();
         let applies = move |it: &PreflightProblem| {
             it.since.is_none_or(|since| since <= target) && it.before.is_none_or(|before| target < before)
         };

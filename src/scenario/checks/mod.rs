@@ -149,6 +149,7 @@ fn check_target_version(input: &CrossTableCheckInput<'_, '_>, problems: &Diagnos
             format!("the cluster is already at {to}, so the upgrade only replaces the node image")
         }
         (TargetVersionUse::Needed, true) => format!("the cluster is already at {to}, so there is nothing to upgrade"),
+        (TargetVersionUse::Ignored, false) if input.cluster.is_target_assumed => return,
         (TargetVersionUse::Ignored, false) => {
             format!("strategy `{}` does not upgrade Kubernetes: the cluster stays at {from}", input.strategy.name())
         }

@@ -15,7 +15,6 @@ use crate::scenario::derived::focus;
 use crate::scenario::loading::context::ReadContext;
 use crate::scenario::settings::section::{PresetNameAndCitation, SelectedPreset, TableValues};
 use crate::strategy::entry::descriptor::Descriptor;
-use crate::world::behaviour::NEWEST_MINOR;
 use crate::world::ids::MasterId;
 use crate::world::spec::cluster::{
     ApiBalancerSpec, ApiServerSpec, BalancingPolicy, ControlPlaneSpec, ControllersSpec, EtcdSpec, Eviction,
@@ -57,6 +56,7 @@ pub(crate) struct ClusterTomlKeyLocations {
     pub(crate) replicas: InputLocation,
     pub(crate) target_version: InputLocation,
     pub(crate) has_valid_versions: bool,
+    pub(crate) is_target_assumed: bool,
 }
 
 /// The default `shutdown_grace` with kOps 1.23 and later: 30 s, minus the 10 s reserved for critical pods.
@@ -71,7 +71,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     let mut cluster = item.table().unwrap_or_else(|| Reader::new(&empty, ctx.problems));
     let version =
         if item.is_table() { cluster.get(cluster_keys::VERSION) } else { cluster.optional(cluster_keys::VERSION.name) };
-    let Versions { from, to, target, are_valid, states_patch } = read_versions(ctx, &version);
+    let Versions { from, to, target, are_valid, states_patch, is_assumed } = read_versions(ctx, &version);
     if ctx.is_kops && from.at_least(1, 23) {
         ctx.shutdown_grace = KOPS_SHUTDOWN_GRACE;
     }
@@ -102,7 +102,12 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
         stress,
         instance_quota: quota,
         timings: build_component_latencies(&timings),
-        source_locations: ClusterTomlKeyLocations { replicas, target_version: target, has_valid_versions: are_valid },
+        source_locations: ClusterTomlKeyLocations {
+            replicas,
+            target_version: target,
+            has_valid_versions: are_valid,
+            is_target_assumed: is_assumed,
+        },
     }
 }
 
@@ -114,31 +119,35 @@ struct Versions {
     target: InputLocation,
     are_valid: bool,
     states_patch: bool,
+    /// Whether nobody asked for `to`.
+    is_assumed: bool,
 }
 
 fn read_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Versions {
     let Some(mut version) = item.table() else {
         let from = PLACEHOLDER_VERSION;
-        return Versions { from, to: from, target: item.place(), are_valid: false, states_patch: true };
+        return Versions {
+            from,
+            to: from,
+            target: item.place(),
+            are_valid: false,
+            states_patch: true,
+            is_assumed: false,
+        };
     };
     let from = version.get(cluster_keys::FROM).version();
     let target = version.get(cluster_keys::TO);
     let (to, place) = (target.version(), target.place());
     let states_patch = target.states_patch();
+    let is_assumed = version.flag(cluster_keys::TO_IS_ASSUMED);
     version.finish();
     let are_valid = from.is_some() && to.is_some();
     let from = from.unwrap_or(PLACEHOLDER_VERSION);
     let to = to.unwrap_or(from);
-    if (to.major, to.minor) > (1, NEWEST_MINOR) {
-        let message = format!(
-            "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",
-            to.major, to.minor
-        );
-        ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
-    }
-    let lines = [format!("from = \"{from}\""), format!("to = \"{}\"", to.to_text(states_patch))];
+    let mut lines = vec![format!("from = \"{from}\""), format!("to = \"{}\"", to.to_text(states_patch))];
+    lines.extend(is_assumed.then(|| format!("{} = true", cluster_keys::TO_IS_ASSUMED.name)));
     ctx.resolved_toml.write_table("[cluster.version]", &lines);
-    Versions { from, to, target: place, are_valid, states_patch }
+    Versions { from, to, target: place, are_valid, states_patch, is_assumed }
 }
 
 fn read_control_plane(

@@ -24,6 +24,8 @@ keys! { pub(in crate::scenario) static CLUSTER_KEYS = [
 keys! { pub(super) static VERSION_KEYS = [
     FROM = required("from", Shape::Version),
     TO = required("to", Shape::Version),
+    TO_IS_ASSUMED: bool = flag("to_is_assumed", false)
+        .about("Whether the import chose `to`. A strategy that keeps the version then ignores it without a warning."),
 ]}
 
 keys! { pub(super) static ETCD_KEYS = [

@@ -205,8 +205,9 @@ fn tcp_check(index: &ScenarioIndex<'_>) -> Vec<Hit> {
 /// Skipped for a managed control plane, whose provider also supplies the node images.
 fn node_requirements(index: &ScenarioIndex<'_>) -> Vec<Hit> {
     let plane = &index.scenario.spec.control_plane;
+    let target = index.scenario.final_version();
     let crossed =
-        HOST_REQUIREMENTS.iter().filter(|need| !plane.from.at_least(1, need.minor) && plane.to.at_least(1, need.minor));
+        HOST_REQUIREMENTS.iter().filter(|need| !plane.from.at_least(1, need.minor) && target.at_least(1, need.minor));
     let found = |need: &HostRequirement| {
         Hit::new(format!("starting with Kubernetes 1.{}, {}", need.minor, need.what), need.help)
     };

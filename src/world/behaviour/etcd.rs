@@ -3,9 +3,9 @@
 use crate::base::Version;
 
 /// Pairs of a Kubernetes 1.x minor version and the etcd version used from that release on. Sources: kubernetes
-/// cmd/kubeadm/app/constants/constants.go; kOps uses the same versions for 1.14 and 1.15; kubernetes PR 140333
-/// for 1.37.
-const ETCD_BY_KUBERNETES_MINOR: [(u16, (u16, u16, u16)); 20] = [
+/// cmd/kubeadm/app/constants/constants.go; kOps uses the same versions for 1.14 and 1.15; kubernetes PRs 140333
+/// for 1.37 and 143641 for 1.38.
+const ETCD_BY_KUBERNETES_MINOR: [(u16, (u16, u16, u16)); 21] = [
     (13, (3, 2, 24)),
     (14, (3, 3, 10)),
     (16, (3, 3, 17)),
@@ -26,6 +26,7 @@ const ETCD_BY_KUBERNETES_MINOR: [(u16, (u16, u16, u16)); 20] = [
     (35, (3, 6, 5)),
     (36, (3, 6, 8)),
     (37, (3, 7, 0)),
+    (38, (3, 7, 3)),
 ];
 
 /// Returns the default etcd version for a Kubernetes version.
@@ -52,6 +53,11 @@ pub(crate) fn counts_promoted(version: Version) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_etcd_of_the_newest_version_is_listed() {
+        assert_eq!(ETCD_BY_KUBERNETES_MINOR.last().map(|row| row.0), Some(crate::world::behaviour::NEWEST_MINOR));
+    }
 
     #[test]
     fn etcd_fixes_apply_from_the_patch_release_that_contains_them() {

@@ -17,7 +17,7 @@ const fn host_requirement(minor: u16, description: &'static str, help: &'static 
 }
 
 /// Sorted by minor version. Sources: the releases' changelogs;
-/// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`; pull 139121.
+/// `pkg/kubelet/apis/config/v1beta1/defaults.go` (failCgroupV1), `cmd/kubelet/app/options`; pull 144484.
 pub(crate) static HOST_REQUIREMENTS: &[HostRequirement] = &[
     host_requirement(
         24,
@@ -43,7 +43,7 @@ pub(crate) static HOST_REQUIREMENTS: &[HostRequirement] = &[
         "remove the cAdvisor flags from the kubelet; on SELinux nodes, set seLinuxChangePolicy: Recursive on pods \
          that share a volume",
     ),
-    host_requirement(38, "containerd 1.x is no longer supported", "upgrade nodes to containerd 2.0 or later"),
+    host_requirement(39, "containerd 1.x is planned to be unsupported", "upgrade nodes to containerd 2.0 or later"),
 ];
 
 #[cfg(test)]

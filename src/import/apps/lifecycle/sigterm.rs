@@ -3,7 +3,7 @@
 //! Source: rollproof's measurements of 14 servers on Kubernetes 1.34, in `tests/measured/RESULTS.md`.
 
 use super::hooks::{SHELLS, ServerStop, path_base_name, server_stop};
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, Version};
 use crate::config::quantity::span;
 use crate::import::apps::network::clients;
 use crate::import::apps::settings::{configured_duration, settings_of};
@@ -14,6 +14,7 @@ use crate::import::output::tables::Origin;
 use crate::import::profiles::recognized;
 use crate::import::syntax::tree::YamlRef;
 use crate::scenario::guesses::row::Guess;
+use crate::world::behaviour::STOP_SIGNAL_MINOR;
 use crate::world::spec::containers::ContainerRole;
 
 /// A value of `on_sigterm`.
@@ -84,7 +85,12 @@ struct ContainerProcess<'a> {
 }
 
 /// Sets `on_sigterm` for each of the `running` containers that has no value yet.
-pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodContainer<'_>], lookup: &ObjectIndex<'a>) {
+pub(crate) fn import_sigterm_reactions<'a>(
+    app: &mut App<'a>,
+    running: &[PodContainer<'_>],
+    lookup: &ObjectIndex<'a>,
+    version: Version,
+) {
     let variable = settings_of(app, lookup).into_iter().rfind(|(name, _)| *name == GUNICORN_VARIABLE);
     let gunicorn_options = variable.and_then(|(_, value)| value.text()).unwrap_or_default();
     for part in running {
@@ -98,12 +104,12 @@ pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodCont
             app.table.add_line(&key, timeout.to_string(), origin);
         }
         if !app.table.has_key(&part.setting("on_sigterm")) {
-            import_sigterm_reaction(app, Some(part), gunicorn_options);
+            import_sigterm_reaction(app, Some(part), gunicorn_options, version);
         }
     }
     // The pods of a custom resource have no containers in the input.
     if !app.table.has_key("on_sigterm") {
-        import_sigterm_reaction(app, None, gunicorn_options);
+        import_sigterm_reaction(app, None, gunicorn_options, version);
     }
 }
 
@@ -129,13 +135,19 @@ fn flag_duration<'a>(container: YamlRef<'a>, flag: &str) -> Option<(Span, YamlRe
     Some((span(value).or_else(|_| span(&format!("{value}s"))).ok()?, at))
 }
 
-fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>, gunicorn_options: &str) {
+fn import_sigterm_reaction(
+    app: &mut App<'_>,
+    part: Option<&PodContainer<'_>>,
+    gunicorn_options: &str,
+    version: Version,
+) {
+    // An older API server drops `stopSignal` unless a feature gate is on, so only a live object proves its effect.
+    let keeps_signal = version.minor >= STOP_SIGNAL_MINOR || app.object.is_exported_from_cluster();
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let guess = part.map_or(DEFAULT_SIGTERM_REACTION, |part| {
         // Without `command`, treat `args` as the command: the entrypoints of official images execute their arguments.
         let command = part.yaml.command_and_args().filter_map(YamlRef::text).collect_vec();
-        // The API server drops the field unless an alpha feature gate is on, so only a live object proves its effect.
-        let stop_signal = part.yaml.text_at("lifecycle.stopSignal").filter(|_| app.object.is_exported_from_cluster());
+        let stop_signal = part.yaml.text_at("lifecycle.stopSignal").filter(|_| keeps_signal);
         ContainerProcess { container: part.yaml, is_pid_1, stop_signal, gunicorn_options }
             .infer_sigterm_reaction(&command)
     });

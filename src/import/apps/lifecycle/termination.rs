@@ -56,7 +56,7 @@ pub(crate) fn import_pod_termination<'a>(
         if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
-        sigterm::import_sigterm_reactions(app, &running, context.object_index);
+        sigterm::import_sigterm_reactions(app, &running, context.object_index, context.version);
     }
     warnings
 }

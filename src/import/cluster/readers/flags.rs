@@ -1,4 +1,4 @@
-//! The flags of Kubernetes' components: arguments of static pods, kubeadm `extraArgs` and kOps fields.
+//! The flags of Kubernetes' components: arguments of static pods, k3s and RKE2, kubeadm `extraArgs` and kOps fields.
 
 use crate::base::Collect;
 use crate::import::cluster::Cluster;
@@ -39,8 +39,16 @@ const CONTROL_PLANE_DURATION_FLAGS: [(&str, &str, &str); 11] = [
 /// The block of a kOps component whose fields are flags of that component too.
 /// Source: kops `pkg/apis/kops/v1alpha2/componentconfig.go`.
 const KOPS_NESTED_BLOCK: &str = "leaderElection";
-/// The simulated kOps fields whose flag has another name. Source: the `flag` tags in the same file.
-const KOPS_RENAMED_FIELDS: [(&str, &str); 1] = [("leaderElectRenewDeadlineDuration", "leader-elect-renew-deadline")];
+/// The kOps fields whose flag is simulated or removed, and has another name. Source: the `flag` tags in the same file.
+const KOPS_RENAMED_FIELDS: [(&str, &str); 4] = [
+    ("leaderElectRenewDeadlineDuration", "leader-elect-renew-deadline"),
+    ("networkPluginMTU", "network-plugin-mtu"),
+    ("networkPluginName", "network-plugin"),
+    ("nonMasqueradeCIDR", "non-masquerade-cidr"),
+];
+/// A kOps field that is named like a removed flag, but has no `flag` tag.
+const KOPS_FIELD_WITHOUT_FLAG: &str = "podInfraContainerImage";
+const GATES_FLAG: &str = "feature-gates";
 
 #[derive(Clone, Debug)]
 pub(crate) struct Flag {
@@ -52,10 +60,29 @@ pub(crate) struct Flag {
 
 impl Flag {
     /// A map becomes `KEY=VALUE,KEY=VALUE`.
-    pub(super) fn new(name: &str, value: YamlRef<'_>) -> Flag {
+    fn new(name: &str, value: YamlRef<'_>) -> Flag {
         let pairs = value.map_entries().map(|(key, value)| format!("{key}={}", value.text().unwrap_or_default()));
         let text = value.text().map_or_else(|| pairs.collect_vec().join(","), str::to_owned);
-        Flag { name: name.to_owned(), value: text, location: value.location() }
+        Flag::of_text(name, &text, value.location())
+    }
+
+    /// The components read `_` in a name as `-`. Source: component-base `cli/flag/flags.go`, WordSepNormalizeFunc.
+    fn of_text(name: &str, value: &str, location: Location) -> Flag {
+        Flag { name: name.replace('_', "-"), value: value.to_owned(), location }
+    }
+
+    /// The feature gates that the flag sets. A value is `None` if Go does not read it as a boolean.
+    pub(crate) fn gates(&self) -> impl Iterator<Item = (&str, Option<bool>)> {
+        let settings = self.value.split(',').filter(|_| self.name == GATES_FLAG);
+        settings.filter_map(|setting| {
+            let (name, value) = setting.split_once('=')?;
+            let is_on = match value.trim() {
+                "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+                "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+                _ => None,
+            };
+            Some((name.trim().trim_start_matches("kube:"), is_on))
+        })
     }
 }
 
@@ -103,9 +130,32 @@ pub(super) fn of_container(container: YamlRef<'_>) -> Vec<Flag> {
         let Some(text) = word.text().and_then(|text| text.strip_prefix("--")) else { continue };
         let next = || words.get(index + 1).and_then(|next| next.text()).unwrap_or_default();
         let (name, value) = text.split_once('=').unwrap_or_else(|| (text, next()));
-        flags.push(Flag { name: name.to_owned(), value: value.to_owned(), location: word.location() });
+        flags.push(Flag::of_text(name, value, word.location()));
     }
     flags
+}
+
+/// What k3s or RKE2 passes to `component`. `arguments` is a JSON list, with items such as `--kubelet-arg`, `v=2`.
+pub(super) fn of_node_args(arguments: YamlRef<'_>, component: &str) -> Vec<Flag> {
+    let words: Vec<String> = serde_json::from_str(arguments.text().unwrap_or_default()).unwrap_or_default();
+    let option = format!("--{component}-arg");
+    let mut flags = Vec::new();
+    for (index, word) in words.iter().enumerate() {
+        let passed = match word.strip_prefix(&option) {
+            Some("") => words.get(index + 1).map(String::as_str),
+            rest => rest.and_then(|rest| rest.strip_prefix('=')),
+        };
+        let Some(passed) = passed else { continue };
+        let (name, value) = passed.split_once('=').unwrap_or((passed, ""));
+        flags.push(Flag::of_text(name.trim_start_matches('-'), value, arguments.location()));
+    }
+    flags
+}
+
+/// The `featureGates` of a configuration, as a flag.
+pub(super) fn of_gates(configuration: Option<YamlRef<'_>>) -> Vec<Flag> {
+    let gates = configuration.and_then(|it| it.field("featureGates"));
+    Vec::from_iter(gates.map(|gates| Flag::new(GATES_FLAG, gates)))
 }
 
 pub(super) fn of_extra_args(component: Option<YamlRef<'_>>) -> Vec<Flag> {
@@ -125,7 +175,8 @@ pub(super) fn of_arguments(arguments: Option<YamlRef<'_>>) -> Vec<Flag> {
 pub(super) fn of_kops_fields(fields: Option<YamlRef<'_>>) -> Vec<Flag> {
     let nested = fields.and_then(|it| it.field(KOPS_NESTED_BLOCK));
     let entries = fields.into_iter().chain(nested).flat_map(YamlRef::map_entries);
-    let stated = entries.filter(|(name, value)| *name != KOPS_NESTED_BLOCK && !value.node.is_null());
+    let stated = entries
+        .filter(|(name, value)| ![KOPS_NESTED_BLOCK, KOPS_FIELD_WITHOUT_FLAG].contains(name) && !value.node.is_null());
     stated.map(|(name, value)| Flag::new(&kops_flag_name(name), value)).collect_vec()
 }
 

@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
 use super::merge::merge_patch;
-use crate::base::VecMap;
 use crate::base::json::{at, entries, entry, fill, place, remove, set, text};
+use crate::base::{VecMap, first_some};
 use crate::config::Resource;
 use crate::import::validation::schema::{SCHEMA, Shape};
 
@@ -93,10 +93,11 @@ impl Decoder<'_> {
         let none = Fields::default();
         let fields = FIELDS.get(type_name).unwrap_or(&none);
         let Some(map) = json.as_object_mut() else { return };
+        let api_type = &SCHEMA.types[type_name];
         let minor = i64::from(self.minor);
         map.retain(|key, value| {
             let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
-            let Some(shape) = SCHEMA.types[type_name].fields.get(key.as_str()) else {
+            let Some(shape) = api_type.field_in(key, self.minor) else {
                 return !self.remark(&path, value, Problem::Unknown) || self.tolerated.is_none();
             };
             if value.is_null() || is_omitted(value, shape, key, fields) {
@@ -106,7 +107,8 @@ impl Decoder<'_> {
             if key == "creationTimestamp" && value.as_str().is_some_and(|it| humantime::parse_rfc3339(it).is_err()) {
                 self.remark(&path, value, Problem::Mistyped(format!("parsing time {value}: it is not in RFC 3339")));
             }
-            if fields.refused.contains(key) {
+            let added = first_some([api_type.added_in(key, None), api_type.added_in(key, value.as_str())]);
+            if fields.refused.contains(key) || added.is_some_and(|since| since <= self.minor) {
                 self.remark(&path, value, Problem::Refused);
             } else if let Some(&since) = fields.since.get(key).filter(|since| minor < **since) {
                 self.remark(&path, value, Problem::TooNew(since));
