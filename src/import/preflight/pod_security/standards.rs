@@ -1,12 +1,12 @@
 //! The controls of the Pod Security Standards, in each version of the policy.
 //!
-//! Source: kubernetes 1.36 `staging/src/k8s.io/pod-security-admission/policy`, which has one file for each control.
+//! Source: kubernetes 1.38 `staging/src/k8s.io/pod-security-admission/policy`, which has one file for each control.
 
 use crate::base::Collect;
 use crate::import::syntax::tree::YamlRef;
 
 /// The newest minor version of the policy that changes a control.
-pub(super) const LAST_CHANGE: u16 = 35;
+pub(super) const LAST_CHANGE: u16 = 37;
 
 const BASELINE_CAPABILITIES: &str = "AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP \
     SETGID SETPCAP SETUID SYS_CHROOT";
@@ -16,13 +16,14 @@ const CONFINED_PROFILES: &str = "RuntimeDefault Localhost";
 /// Allowed values, by the first minor version of the policy that allows them.
 const SELINUX_TYPES: [(u16, &str); 2] =
     [(0, "container_t container_init_t container_kvm_t"), (31, "container_engine_t")];
-const SYSCTLS: [(u16, &str); 6] = [
+const SYSCTLS: [(u16, &str); 7] = [
     (0, "kernel.shm_rmid_forced net.ipv4.ip_local_port_range net.ipv4.tcp_syncookies net.ipv4.ping_group_range"),
     (0, "net.ipv4.ip_unprivileged_port_start"),
     (27, "net.ipv4.ip_local_reserved_ports"),
     (29, "net.ipv4.tcp_keepalive_time net.ipv4.tcp_fin_timeout"),
     (29, "net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_keepalive_probes"),
     (32, "net.ipv4.tcp_rmem net.ipv4.tcp_wmem"),
+    (37, "net.ipv4.tcp_slow_start_after_idle net.ipv4.tcp_notsent_lowat"),
 ];
 const HANDLERS: [&str; 5] =
     ["livenessProbe", "readinessProbe", "startupProbe", "lifecycle.postStart", "lifecycle.preStop"];
@@ -133,6 +134,7 @@ impl<'a> Pod<'a> {
             (ports.any(|port| port.u64_at("hostPort").is_some_and(|number| number != 0)), "hostPort"),
             (minor >= NO_HANDLER_HOST_SINCE && handlers.any(names_host), "host in a probe or hook"),
             (self.has_flag("windowsOptions.hostProcess", true), "hostProcess"),
+            (self.containers.iter().any(|it| it.is_true_at("hostCgroupNamespace")), "hostCgroupNamespace"),
         ];
         shared.chain(others.into_iter().filter(|it| it.0).map(|it| it.1)).map(str::to_owned).collect_vec()
     }
@@ -147,6 +149,10 @@ impl<'a> Pod<'a> {
         }
         if level == Level::Restricted || !self.has_user_namespace(minor) {
             found.extend(self.texts("procMount").filter(|it| *it != "Default").map(|it| format!("procMount {it}")));
+        }
+        if level == Level::Restricted {
+            let writable = self.texts("cgroupOptions.mountMode").filter(|it| *it != "ReadOnly");
+            found.extend(writable.map(|it| format!("cgroupOptions.mountMode {it}")));
         }
         let sysctls = self.spec.items_at("securityContext.sysctls").filter_map(|it| it.text_at("name"));
         found.extend(sysctls.filter(|it| !is_allowed(it, &SYSCTLS, minor)).map(|it| format!("sysctl {it}")));
