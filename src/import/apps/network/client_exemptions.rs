@@ -45,7 +45,7 @@ impl NoClientsReason {
             NoClientsReason::AggregatedApi => "only the API server calls this aggregated API",
             NoClientsReason::Monitoring => "its Service has only metrics and health ports",
             NoClientsReason::ControlPlane => "the proxies and agents that it configures keep working without it",
-            NoClientsReason::Reconciler => "applications keep running while this GitOps controller restarts",
+            NoClientsReason::Reconciler => "applications keep running while this controller restarts",
             NoClientsReason::Operator => "no route or caller in the input leads to this operator",
             NoClientsReason::NodeAgent => "this DaemonSet serves only its own node",
             NoClientsReason::AddOn => "this cluster add-on does not serve application requests",
