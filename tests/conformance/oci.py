@@ -10,6 +10,8 @@ from pathlib import Path
 
 from .control_plane import Json
 
+#: The annotation with the name of an image.
+NAME = "io.containerd.image.name"
 _MEDIA_TYPE = "application/vnd.oci.image."
 
 
@@ -44,7 +46,7 @@ class Archive:
         described = self._add_blob("config.v1+json", json.dumps(config).encode())
         manifest = {"schemaVersion": 2, "config": described, "layers": layers}
         entry = self._add_blob("manifest.v1+json", json.dumps(manifest).encode())
-        self._index.append(entry | {"annotations": {"io.containerd.image.name": name}})
+        self._index.append(entry | {"annotations": {NAME: name}})
 
     def _add_blob(self, kind: str, content: bytes) -> Json:
         digest = hashlib.sha256(content).hexdigest()

@@ -33,6 +33,8 @@ MASK_KERNEL_TUNABLES = f"""for key in {" ".join(_KERNEL_TUNABLES.split())}; do
 done"""
 #: The PATH in a sandbox. Its /run is private, so /run/bin can hold stand-ins for programs.
 PATH = "/run/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#: On a node, containerd reads `HOST/hosts.toml` in this folder at each pull, if that exists.
+REGISTRY_HOSTS = "/run/registries"
 
 
 def run(command: list[str], stdin: str, parents: list[Path]) -> str:
@@ -70,6 +72,7 @@ def containerd_config(socket: str, pause_image: str, cni_folder: Path) -> str:
         sandbox_image = "{pause_image}"
         disable_apparmor = true
         restrict_oom_score_adj = true
+        registry.config_path = "{REGISTRY_HOSTS}"
         cni = {{ bin_dir = "/usr/lib/cni", conf_dir = "{cni_folder}" }}
         [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
         runtime_type = "io.containerd.runc.v2"

@@ -1,12 +1,10 @@
 //! Compares killed tasks and drains with those of real kubelets, which `.ci/conformance --tasks` recorded.
 
-use rollproof::internals::InputFiles;
 use rollproof::results::Severity;
-use rollproof::{ImportOptions, Scenario};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
-use crate::common::{repository_root, run};
+use crate::common::run;
+use crate::recorded_drains::{self, Drain};
 
 /// No case is near a limit, so every run must agree.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
@@ -18,44 +16,18 @@ const TOLERANCE: f64 = 8.0;
 const DELAYED: &str = "job-pair-min";
 
 #[derive(Deserialize)]
-struct Drain {
-    name: String,
-    manifests: Vec<Value>,
-    facts: String,
-    /// The overrides that give the real placement and the start of the drain.
-    set: Vec<String>,
-    /// Its first command is the drain.
-    runbook: String,
-    real: Real,
-}
-
-#[derive(Deserialize)]
 struct Real {
     drained: bool,
     drain_s: f64,
     killed: u64,
 }
 
-impl Drain {
-    fn scenario(&self) -> Scenario {
-        let list = json!({ "apiVersion": "v1", "kind": "List", "items": self.manifests }).to_string();
-        let input = InputFiles::of_text("manifests.json", &list).expect("manifests");
-        let input = input.with_facts("facts.toml", &self.facts).expect("facts");
-        let text = rollproof::internals::import::import(&input, &ImportOptions::default()).expect("an import").scenario;
-        let cluster =
-            rollproof::internals::scenario::parse("recorded.toml", &text, &self.set, None).expect("a scenario");
-        cluster.with_runbook("runbook.sh", &self.runbook).expect("a runbook")
-    }
-}
-
-fn recorded() -> Vec<Drain> {
+fn recorded() -> Vec<Drain<Real>> {
     read("drains.jsonl")
 }
 
-fn read(file: &str) -> Vec<Drain> {
-    let path = repository_root().join("tests/conformance/recorded/tasks").join(file);
-    let text = std::fs::read_to_string(path).expect("the recording");
-    let drains: Vec<Drain> = text.lines().map(|line| serde_json::from_str(line).expect("a drain")).collect();
+fn read(file: &str) -> Vec<Drain<Real>> {
+    let drains = recorded_drains::read("tasks", file);
     assert!(drains.len() >= MIN_DRAINS);
     drains
 }

@@ -4,21 +4,13 @@ from dataclasses import dataclass
 
 from ..control_plane import Json
 from ..traffic import images
-from ..traffic.cluster import WORKERS
+from ..traffic.cluster import CLUSTER_FACTS
 from ..traffic.workload import Container, OnSigterm, Probe, Workload
 
 #: The preStop sleep, which outlasts kube-proxy's update and the requests in flight.
 _HOOK = 5
 _LATENCY = 0.3
 _PROBE_PERIOD = 2
-_CLUSTER_FACTS = f"""\
-[cluster]
-version = "1.34"
-provider = "self-hosted"
-strategy = "kubeadm"
-[pool.workers]
-count = {len(WORKERS)}
-"""
 
 
 @dataclass(frozen=True)
@@ -56,7 +48,7 @@ class Case:
             "name": self.name,
             "before": self.manifests(self.before),
             "after": self.manifests(self.after)[0],
-            "facts": _CLUSTER_FACTS + self._workload(self.before).case()["facts"],
+            "facts": CLUSTER_FACTS + self._workload(self.before).case()["facts"],
         }
 
     def _workload(self, template: Template) -> Workload:

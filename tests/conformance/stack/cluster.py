@@ -4,10 +4,9 @@ import copy
 import shutil
 from pathlib import Path
 
-from .. import sandbox
 from ..control_plane import Json
 from ..objects import manifest, name_of, namespace_of
-from ..traffic.cluster import ADDRESS, API_PORT, Cluster, Worker
+from ..traffic.cluster import ADDRESS, API_PORT, Cluster
 from ..traffic.upgrade import CLIENT_NICENESS
 from . import images
 from .case import PROXY, Balancer, Case, Client
@@ -33,10 +32,7 @@ class Stack(Cluster):
     def __init__(self, tools: Path, built: Path, cgroup: str) -> None:
         super().__init__(tools, built, cgroup)
         self._apps = images.apps(tools)
-        # This setting belongs to the sandbox's network namespace. Its bridge stands for a plain switch.
-        sandbox.shell("echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables")
-        for worker in self.workers:
-            self._connect(worker)
+        self.connect_workers()
         account = self.folder / "account"
         account.mkdir()
         shutil.copy(self.folder / "cert.pem", account / "ca.crt")
@@ -89,15 +85,6 @@ class Stack(Cluster):
             (self.folder / "haproxy.cfg").write_text(_HAPROXY_DEFAULTS + "".join(listeners))
             self.spawn("haproxy", ["nice", f"-n{CLIENT_NICENESS}", "haproxy", "-db", "-f", "haproxy.cfg"])
         return urls
-
-    def _connect(self, worker: Worker) -> None:
-        """Give the worker routes to the other workers' pods, and its own kube-proxy."""
-        for number, other in enumerate(self.workers, 1):
-            if other is not worker:
-                sandbox.shell(f"ip route add 10.244.{number}.0/24 via {other.address}", *worker.enter)
-        flags = [f"--kubeconfig={self.kubeconfig}", "--proxy-mode=iptables", "--conntrack-max-per-core=0"]
-        # This cancels the niceness of the worker's other programs.
-        self.spawn(f"{worker.name}-proxy", [*worker.enter, "nice", "-n-5", self.tools / "kube-proxy", *flags])
 
     def _listener(self, balancer: Balancer, port: int, service: Json) -> str:
         node_port = service["ports"][0]["nodePort"]

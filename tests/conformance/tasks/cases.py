@@ -5,7 +5,7 @@ from typing import Literal
 
 from ..control_plane import Json
 from ..objects import APP, PDB, manifest, select
-from ..traffic.cluster import WORKERS
+from ..traffic.cluster import CLUSTER_FACTS, NAME_WORKERS, WORKERS
 
 IMAGE = "registry.test/task:1"
 #: The node that has all pods at first, and is drained.
@@ -63,17 +63,9 @@ class Case:
         return f"kubectl {' '.join(self.drain_arguments())} || true\nsleep 2m\nkubectl uncordon {NODE}\n"
 
     def facts(self) -> str:
-        lines = [
-            "[cluster]",
-            'version = "1.34"',
-            'provider = "self-hosted"',
-            'strategy = "kubeadm"',
-            "[pool.workers]",
-            f"count = {len(WORKERS)}",
-        ]
         if self in SHUTDOWNS:
-            return "\n".join(lines) + "\n"
-        lines += [
+            return CLUSTER_FACTS
+        lines = [
             f'[workload."default/{self.name}"]',
             f'task_time = "{self.task}s"',
             'start_up = "0s"',
@@ -81,14 +73,13 @@ class Case:
         ]
         if self.mode == "job-ignore":
             lines.append('on_sigterm = "ignore"')
-        return "\n".join(lines) + "\n"
+        return CLUSTER_FACTS + "\n".join(lines) + "\n"
 
     def overrides(self) -> list[str]:
         """Return the `--set` values for the placement and the start of the drain."""
-        nodes = ",".join(f'{{name="{name}"}}' for name in WORKERS)
         pods = ",".join([f'"{NODE}"'] * self.pods)
         return [
-            f"node_pool.workers.nodes=[{nodes}]",
+            NAME_WORKERS,
             f"app.{self.name}.pods=[{pods}]",
             f'strategy.start="{HEAD_START}s"',
         ]

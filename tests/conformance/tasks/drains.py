@@ -37,8 +37,7 @@ class _TaskCluster(Cluster):
         """Start all pods on `NODE`, and leave the other workers free for their replacements."""
         for case in cases:
             self.journal(case).mkdir(parents=True)
-        for worker in self.workers:
-            sandbox.shell(f"mkdir {JOURNALS}; mount --bind '{self.folder}/journals' {JOURNALS}", *worker.enter)
+        self.share(self.folder / "journals", JOURNALS)
         others = [name for name in WORKERS if name != NODE]
         self.kubectl("cordon", *others)
         self.create([obj for case in cases for obj in case.manifests()])

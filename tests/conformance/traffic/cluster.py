@@ -18,6 +18,17 @@ from ..objects import ZONE, manifest
 from . import images
 
 WORKERS = ("workers-1", "workers-2", "workers-3")
+#: The true facts of the cluster, as TOML.
+CLUSTER_FACTS = f"""\
+[cluster]
+version = "1.34"
+provider = "self-hosted"
+strategy = "kubeadm"
+[pool.workers]
+count = {len(WORKERS)}
+"""
+#: The `--set` value that gives the simulated workers their real names.
+NAME_WORKERS = "node_pool.workers.nodes=[" + ",".join(f'{{name="{name}"}}' for name in WORKERS) + "]"
 
 ADDRESS = "10.99.0.1"
 API_PORT = 6443
@@ -125,6 +136,26 @@ class Cluster:
         path.parent.mkdir(exist_ok=True)
         path.write_text(json.dumps(content))
         return path
+
+    def share(self, folder: Path, path: str) -> None:
+        """Mount `folder` at `path` on each worker."""
+        for worker in self.workers:
+            sandbox.shell(f"mkdir {path}; mount --bind '{folder}' {path}", *worker.enter)
+
+    def connect_workers(self) -> None:
+        """Give each worker routes to the other workers' pods, and its own kube-proxy."""
+        # This setting belongs to the sandbox's network namespace. Its bridge stands for a plain switch.
+        sandbox.shell("echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables")
+        for worker in self.workers:
+            self._connect(worker)
+
+    def _connect(self, worker: "Worker") -> None:
+        for number, other in enumerate(self.workers, 1):
+            if other is not worker:
+                sandbox.shell(f"ip route add 10.244.{number}.0/24 via {other.address}", *worker.enter)
+        flags = [f"--kubeconfig={self.kubeconfig}", "--proxy-mode=iptables", "--conntrack-max-per-core=0"]
+        # This cancels the niceness of the worker's other programs.
+        self.spawn(f"{worker.name}-proxy", [*worker.enter, "nice", "-n-5", self.tools / "kube-proxy", *flags])
 
     def _start_api_server(self) -> None:
         token = secrets.token_hex(16)
