@@ -226,11 +226,9 @@ fn type_tag(fact: &Fact) -> u64 {
         Fact::RouterFollows { .. } => 82,
         Fact::MemberCorrupt { .. } => 83,
         Fact::ClientServed { .. } => 84,
-        Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::PodInSync { .. } => 110,
-        Fact::EvictionDenied { .. } | Fact::OperatorDeletes { .. } => 111,
+        Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::PodInSync { .. } | Fact::AppServes { .. } => 110,
+        Fact::EvictionDenied { .. } | Fact::OperatorDeletes { .. } | Fact::AppWaits { .. } => 111,
         Fact::PodCompleted { .. } | Fact::TaskKilled { .. } | Fact::SlowPull { .. } => 112,
-        Fact::AppServes { .. } => 113,
-        Fact::AppWaits { .. } => 114,
     }
 }
 
@@ -353,7 +351,6 @@ fn encode_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
         Fact::AppLeaderIs { app, leader } => put(&[names.app(app).0, encode_optional_pod(leader, names)]),
         Fact::AppServes { app, serves } => put(&[names.app(app).0, u64::from(serves)]),
         Fact::AppWaits { app, step, target } => put(&[names.app(app).0, step as u64, names.app(target).0]),
-        Fact::EvictionDenied { pod, webhook } => put(&[names.pod(pod).0, webhook.index() as u64]),
         _ => 1,
     }
 }
@@ -423,9 +420,8 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
             encode_request_loss_event(fact, names, words)
         }
         Fact::AppServes { .. } | Fact::AppWaits { .. } => encode_app_event(fact, names, words),
-        Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
-            encode_app_event(fact, names, words)
-        }
+        Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } => encode_app_event(fact, names, words),
+        Fact::EvictionDenied { pod, webhook } => put(&[names.pod(pod).0, webhook.index() as u64]),
         Fact::RouterFollows { pod, app } => put(&[names.pod(pod).0, names.app(app).0]),
         Fact::FaultInjected { fault } | Fact::FaultRepaired { fault } => put(&[fault.index() as u64]),
     }

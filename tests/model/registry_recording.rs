@@ -14,9 +14,6 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=3;
 const MIN_DRAINS: usize = 9;
 /// In seconds: a kubelet retries a pull up to 15 s after its backoff has ended.
 const TOLERANCE: f64 = 15.0;
-/// In these cases `web` has `imagePullPolicy: Always`. Its simulated pod waits for the registry without a failed pull
-/// or a backoff. See "Registry suite" in `tests/measured/RESULTS.md`.
-const ALWAYS: [&str; 2] = ["always", "always-registry-cached"];
 
 #[derive(Deserialize)]
 struct Real {
@@ -80,9 +77,6 @@ fn pods_fail_to_pull_and_come_back_as_the_real_ones_did() {
                 let case = format!("{}/{app}, seed {seed}", drain.name);
                 let pods = Replacements::of(app, &trace, outcome.upgrade.commands[0].start_s);
                 assert_eq!(pods.ready == pods.created, real.ready_s.is_some(), "{case}");
-                if app == "web" && ALWAYS.contains(&drain.name.as_str()) {
-                    continue;
-                }
                 assert_eq!(pods.has_failed_pull, !real.failed_pulls.is_empty(), "{case}");
                 if let Some(seconds) = real.ready_s {
                     assert!((pods.ready_s - seconds).abs() <= TOLERANCE, "{case}: {} s for {seconds} s", pods.ready_s);

@@ -246,9 +246,7 @@ fn convert_workloads<'p, 'a>(
     apps.iter_mut().for_each(|app| requests::assume_request_times(&mut app.table));
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
-    for app in apps.iter_mut().filter(|app| request.has_task(&app.object, &app.name)) {
-        jobs::report_later_pods(app);
-    }
+    apps.iter_mut().filter(|app| request.has_task(&app.object, &app.name)).for_each(jobs::report_later_pods);
     add_stores(&mut apps, &products, lookup);
     facts.iter().for_each(|facts| facts.apply_store_facts(&mut apps, &mut messages));
     find_needs(&needs::Input::new(&apps, &services, lookup), profiles).write(&mut apps);

@@ -1,7 +1,6 @@
 //! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa` and `flaw` tables.
 
 use super::containers::{APPLICATION_TABLE, CONTAINER_TABLE};
-use super::needs::NEED_KEYS;
 use super::network_records::{L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE, SERVICE_OPTIONS_TABLE};
 use super::operators::{REPLICATION_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE};
 use super::pdb::PDB_TABLE;
@@ -19,10 +18,11 @@ use crate::config::{Resource, SettingKind, settings};
 use crate::engine::dist::Dist;
 use crate::scenario::platform::layout::pods::PLACEMENT_KEYS;
 use crate::scenario::settings::key::{
-    Nested, Presets, Shape, keys, names, optional, preset, preset_or_none, table, table_or_none,
+    Nested, Presets, Shape, TableKey, keys, names, optional, preset, preset_or_none, table, table_or_none,
 };
 use crate::scenario::settings::section::{Optional, TomlTableDefinition};
 use crate::world::behaviour::removed_apis::ALL_REMOVED_APIS;
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::role::WorkloadRole;
 
 const APPS_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
@@ -548,3 +548,15 @@ settings! { pub(crate) static BAD_APP_VERSION_SETTINGS = [
         NO_RELEASE_DEFECTS_CITATION,
     ),
 ]}
+
+static NEED_KEYS: &[TableKey] = &[
+    need_list(NeedStep::Pull).about("Without these, a node that lacks the image cannot pull it."),
+    need_list(NeedStep::Start).about("Without these, no container starts."),
+    need_list(NeedStep::Serve).about("Without these, all requests fail."),
+    need_list(NeedStep::Stop).about("Without these, a deleted pod stays Terminating."),
+    need_list(NeedStep::FailOver).about("Without these, a replicated application gets no new leader."),
+];
+
+const fn need_list(step: NeedStep) -> TableKey {
+    optional(step.key(), Shape::List(&Shape::Text))
+}

@@ -5,23 +5,10 @@ use super::parsed::ParsedWorkload;
 use crate::base::{Collect, Id};
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, code};
 use crate::scenario::loading::context::ReadContext;
-use crate::scenario::settings::key::{Shape, TableKey, optional};
 use crate::scenario::settings::section::resolve_name;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::spec::needs::{Need, NeedStep, Needs};
-
-pub(super) static NEED_KEYS: &[TableKey] = &[
-    list(NeedStep::Pull).about("Without these, a node that lacks the image cannot pull it."),
-    list(NeedStep::Start).about("Without these, no container starts."),
-    list(NeedStep::Serve).about("Without these, all requests fail."),
-    list(NeedStep::Stop).about("Without these, a deleted pod stays Terminating."),
-    list(NeedStep::FailOver).about("Without these, a replicated application gets no new leader."),
-];
-
-const fn list(step: NeedStep) -> TableKey {
-    optional(step.key(), Shape::List(&Shape::Text))
-}
 
 pub(super) fn read<'a>(ctx: &mut ReadContext<'_>, workload: &mut Reader<'a>) -> Vec<(NeedStep, Item<'a>)> {
     let Some(mut reader) = ctx.read_and_record(workload, app_records::NEEDS).table() else { return Vec::new() };

@@ -100,6 +100,11 @@ impl Needs {
         self.of(app).iter().filter(move |need| need.step == step).map(|need| need.target)
     }
 
+    /// Whether each start of a container pulls its image, as with `imagePullPolicy: Always`.
+    pub(crate) fn always_pulls(&self, app: AppId) -> bool {
+        self.targets(app, NeedStep::Pull).any(|registry| self.targets(app, NeedStep::Start).any(|it| it == registry))
+    }
+
     pub(crate) fn with_step(&self, step: NeedStep) -> impl Iterator<Item = Need> {
         self.all.iter().copied().filter(move |need| need.step == step)
     }

@@ -29,4 +29,4 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: pages, namespace: shop}
-spec: {accessModes: [ReadWriteMany], storageClassName: shared}
+spec: {accessModes: [ReadWriteMany], storageClassName: shared, resources: {requests: {storage: 1Gi}}}

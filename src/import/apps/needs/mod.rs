@@ -62,18 +62,18 @@ impl Links {
     fn add_registries(&mut self, input: &Input<'_, '_>) {
         let routes = registries::Routes::new(input.index);
         for (app, workload) in input.apps.iter().enumerate() {
-            for Pull { host, node_port, step, location } in registries::pulls(workload) {
+            for Pull { host, node_port, steps, location } in registries::pulls(workload) {
                 let routed = match node_port {
                     Some(port) => input.services.iter().find(|service| hosts::has_node_port(service, port)),
                     None => routes.service_of(host, input.services),
                 };
                 let Some(registry) = routed.and_then(|service| input.largest(service.apps.iter().copied())) else {
-                    self.add_host(app, &[step], host, location, input);
+                    self.add_host(app, steps, host, location, input);
                     continue;
                 };
                 let proxies = registries::proxies(&input.apps[registry], input.apps);
                 for target in proxies.chain([registry]) {
-                    self.add(app, &[step], target, location);
+                    self.add(app, steps, target, location);
                 }
             }
         }

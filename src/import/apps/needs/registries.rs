@@ -12,6 +12,7 @@ use crate::world::spec::needs::NeedStep;
 
 /// The start of the path of every pull. Source: OCI distribution specification, "Endpoints".
 const REGISTRY_PATH: &str = "/v2/";
+const EVERY_START: &[NeedStep] = &[NeedStep::Pull, NeedStep::Start];
 const NODE_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
 
 pub(super) struct Pull<'a> {
@@ -19,7 +20,7 @@ pub(super) struct Pull<'a> {
     /// The port, if the host is the node itself.
     pub(super) node_port: Option<&'a str>,
     /// A container that always pulls needs the registry for every start.
-    pub(super) step: NeedStep,
+    pub(super) steps: &'static [NeedStep],
     pub(super) location: Location,
 }
 
@@ -39,13 +40,13 @@ fn pull_of(container: YamlRef<'_>) -> Option<Pull<'_>> {
         return None;
     }
     let is_latest = path.ends_with(":latest") || !path.contains([':', '@']);
-    let step = match container.text_at("imagePullPolicy") {
+    let steps = match container.text_at("imagePullPolicy") {
         Some("Never") => return None,
-        Some("Always") => NeedStep::Start,
-        None if is_latest => NeedStep::Start,
-        Some(_) | None => NeedStep::Pull,
+        Some("Always") => EVERY_START,
+        None if is_latest => EVERY_START,
+        Some(_) | None => &[NeedStep::Pull],
     };
-    Some(Pull { host, node_port, step, location: image.location() })
+    Some(Pull { host, node_port, steps, location: image.location() })
 }
 
 /// Whether the workload keeps images in an emptyDir.

@@ -111,7 +111,7 @@ impl Kubelets {
     /// Handles a failed image pull (ErrImagePull) by retrying with exponential backoff (ImagePullBackOff). Source:
     /// `pkg/kubelet/images/image_manager.go` EnsureImageExists. The backoff has the same bounds as the restart backoff,
     /// but already applies after the first failure.
-    fn on_pull_failed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+    pub(super) fn on_pull_failed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         ctx.note(Fact::PullFailed { pod });
         let Some(worker) = self.workers.get_mut(pod) else { return };
         worker.failed_pulls = worker.failed_pulls.saturating_add(1);

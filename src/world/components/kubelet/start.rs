@@ -100,7 +100,11 @@ impl Kubelets {
     }
 
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        if ctx.waits(ctx.store.pods().app(pod), NeedStep::Start) {
+        let app = ctx.store.pods().app(pod);
+        if ctx.spec.needs.always_pulls(app) && ctx.waits(app, NeedStep::Pull) {
+            return self.on_pull_failed(pod, ctx);
+        }
+        if ctx.waits(app, NeedStep::Start) {
             if let Some(worker) = self.workers.get_mut(pod) {
                 worker.enter_stage(PodWorkerStage::Backoff);
             }
