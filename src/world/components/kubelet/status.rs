@@ -40,6 +40,11 @@ impl Kubelets {
     /// Sends the pod's status to the API server, or marks it as pending if API writes currently fail.
     pub(super) fn send_pod_status(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| !worker.object_removed) else { return };
+        // The status manager first gets the Pod object, and keeps the conditions that it does not own (`mergePodStatus`).
+        if worker.blocked_by_readiness_gate && self.nodes[worker.node].has_api_access {
+            let object = ctx.store.pods().now(pod);
+            worker.blocked_by_readiness_gate = !worker.has_passed_gate(&object);
+        }
         let (node, (phase, ready)) = (worker.node, worker.status_to_report());
         worker.last_sent_status = (phase, ready);
         worker.status_confirmed = false;
@@ -67,7 +72,7 @@ impl Kubelets {
     /// status manager).
     pub(super) fn check_observed_pod_status(&mut self, pod: PodId, object: &PodObject, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod).filter(|_| !object.gone) else { return };
-        if worker.blocked_by_readiness_gate && object.ready {
+        if worker.blocked_by_readiness_gate && worker.has_passed_gate(object) {
             return self.on_readiness_gate_met(pod, object, ctx);
         }
         if (object.phase, object.ready) != worker.last_sent_status {

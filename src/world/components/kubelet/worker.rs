@@ -166,6 +166,11 @@ impl PodWorker {
             ready => (phase, ready),
         }
     }
+    /// Whether `object` shows that the pod's readiness gate has opened, even if its node was lost since.
+    pub(super) fn has_passed_gate(&self, object: &PodObject) -> bool {
+        let was_gated = self.status_confirmed && self.last_sent_status.0 == Phase::Gated;
+        object.ready || was_gated && object.phase == Phase::Running
+    }
     /// Whether the pod is being stopped because its sandbox died. Without a sandbox the pod has no IP address, so it is
     /// not an endpoint. Source: `pkg/kubelet/kubelet_pods.go`, generateAPIPodStatus.
     fn is_replacing_sandbox(&self) -> bool {
