@@ -171,7 +171,9 @@ impl NodeGroupUpgrade {
         };
         let steps = self.current_node_steps(stage);
         let (running, mut context) = self.split_borrow(stage, &on_error);
-        context.surge_replacement_count = running.iter().filter(|upgrade| upgrade.has_surge_node()).count();
+        let cluster = turn.seen;
+        let zone_of = |upgrade: &NodeUpgrade| cluster.instance(upgrade.original_node()).zone;
+        context.surged_zones.extend(running.iter().filter(|upgrade| upgrade.has_surge_node()).map(zone_of));
         context.is_quorum_guard_held =
             running.iter().any(|upgrade| upgrade.passed_etcd_quorum_check() && upgrade.result().is_none());
         context.lockstep_step_index = slowest_step(running);
@@ -180,7 +182,9 @@ impl NodeGroupUpgrade {
             let (had_surge_node, had_guard) = (upgrade.has_surge_node(), upgrade.passed_etcd_quorum_check());
             let was_running = upgrade.result().is_none();
             upgrade.run_steps_until_blocked(&steps, &mut context, turn);
-            context.surge_replacement_count += usize::from(!had_surge_node && upgrade.has_surge_node());
+            if !had_surge_node && upgrade.has_surge_node() {
+                context.surged_zones.push(zone_of(upgrade));
+            }
             context.is_quorum_guard_held |= !had_guard && upgrade.passed_etcd_quorum_check();
             released_quorum_guard |= upgrade.passed_etcd_quorum_check() && was_running && upgrade.result().is_some();
         }
@@ -205,7 +209,7 @@ impl NodeGroupUpgrade {
             on_error,
             claimed_slots: &mut self.claimed_slots,
             surge_nodes: &self.surge_nodes,
-            surge_replacement_count: 0,
+            surged_zones: Vec::new(),
             group_size: self.initial_size,
             is_quorum_guard_held: false,
             leftover_surge_nodes: &mut self.leftover_surge_nodes,

@@ -15,12 +15,14 @@ use super::options::ToolOptions;
 use super::plan::{Amount, Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
+use super::surge::Partition;
 use super::surge::surge_limit;
 use crate::base::{Collect, Name, Span, Time};
 use crate::strategy::actor::turn::ActorTurn;
 use crate::strategy::actor::wait::Poll;
 use crate::strategy::drain::settings::DrainSettings;
 use crate::world::ids::NodeId;
+use crate::world::ids::ZoneId;
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
@@ -53,8 +55,8 @@ pub(super) struct NodeGroupUpgradeContext<'a> {
     /// The zero-based positions in the node group for which new instances have already been requested.
     pub(super) claimed_slots: &'a mut Vec<u32>,
     pub(super) surge_nodes: &'a [InstanceRef],
-    /// How many of the node upgrades in progress have launched a replacement node ahead of removing the old one.
-    pub(super) surge_replacement_count: usize,
+    /// The zone of each node upgrade in progress that has launched a replacement ahead of removing the old node.
+    pub(super) surged_zones: Vec<ZoneId>,
     /// Size of the node group when its upgrade started.
     pub(super) group_size: usize,
     /// Whether an unfinished control-plane node upgrade has passed [`Step::QuorumGuard`], so others must wait there.
@@ -66,9 +68,11 @@ pub(super) struct NodeGroupUpgradeContext<'a> {
 }
 
 impl NodeGroupUpgradeContext<'_> {
-    fn is_surge_full(&self, most: Amount, turn: &ActorTurn<'_, '_>) -> bool {
+    fn is_surge_full(&self, most: Amount, node: NodeId, turn: &ActorTurn<'_, '_>) -> bool {
         let limit = surge_limit(self.stage, self.group, self.group_size, turn);
-        self.surge_replacement_count >= most.of(self.group_size).min(limit)
+        let partition = Partition::of(node, self.options, turn.seen);
+        let surged = self.surged_zones.iter().filter(|zone| partition.has(**zone)).count();
+        surged >= partition.share(most, self.group_size) || self.surged_zones.len() >= limit
     }
 }
 
@@ -285,7 +289,7 @@ impl NodeUpgrade {
         match step {
             Step::Surge { .. } | Step::Gate(_) if self.skips_replacement => None,
             Step::Surge { most, until } => {
-                if self.replacement.is_none() && ctx.is_surge_full(*most, turn) {
+                if self.replacement.is_none() && ctx.is_surge_full(*most, self.node, turn) {
                     return None;
                 }
                 self.enter_phase(Some(StepPhase::SurgeWait), turn);

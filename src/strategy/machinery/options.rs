@@ -29,6 +29,8 @@ pub struct ToolOptions {
     pub(super) runs_kubeadm: bool,
     /// Whether all nodes of a zone are finished before one of another zone starts.
     pub(super) zone_by_zone: bool,
+    /// Whether each zone rolls by itself, with its share of a [`Concurrency::Surge`](super::Concurrency::Surge).
+    pub(super) divides_among_zones: bool,
     /// How `FinalStep::RetireOld` first removes the pods that are still on the old nodes.
     pub(super) final_drain: Option<Drain>,
     /// Whether a node gets no replacement if its pods fit on other nodes.
@@ -46,6 +48,7 @@ impl ToolOptions {
         awaits_balancers: false,
         runs_kubeadm: false,
         zone_by_zone: false,
+        divides_among_zones: false,
         final_drain: None,
         uses_spare_room: false,
         lock_origin: Time::ZERO,

@@ -196,6 +196,11 @@ impl PlanExecutor {
         self.with_options(|options| options.zone_by_zone = true)
     }
 
+    /// Rolls all zones of a pool at once, each with its share of the surge and of the unavailable nodes.
+    pub(in crate::strategy) fn divided_among_zones(self) -> Self {
+        self.with_options(|options| options.divides_among_zones = true)
+    }
+
     /// Makes `FinalStep::RetireOld` first drain all old nodes that still have pods, at the same time.
     pub(in crate::strategy) fn with_final_drain(self, drain: Drain) -> Self {
         self.with_options(|options| options.final_drain = Some(drain))

@@ -37,7 +37,7 @@ impl SingleNodeStepRunner {
             on_error: &stage.on_error,
             claimed_slots: &mut Vec::new(),
             surge_nodes: &[],
-            surge_replacement_count: 0,
+            surged_zones: Vec::new(),
             group_size: 1,
             is_quorum_guard_held: false,
             leftover_surge_nodes: &mut Vec::new(),

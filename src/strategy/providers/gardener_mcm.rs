@@ -15,7 +15,7 @@ use crate::strategy::machinery::*;
 
 pub(crate) static GARDENER_MCM: StrategyEntry = StrategyEntry {
     entry: &GARDENER_MCM_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(gardener_upgrade_plan(values))),
+    build: |values| Box::new(executor(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
@@ -37,7 +37,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         MACHINE_DRAIN_TIMEOUT.key,
         MAX_EVICT_RETRIES.key,
     ],
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(gardener_upgrade_plan(values)))),
+    pool_tool: Some(PoolTool::Plan(executor)),
     ..Descriptor::new(&GARDENER_MCM)
 };
 
@@ -59,8 +59,10 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
             hours are force-deleted.",
     details: "With Gardener, the control plane runs in another cluster, and its replicas are replaced one at a time. A \
          patch upgrade replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\nA minor \
-         version upgrade replaces all nodes, in all worker pools in parallel. Old nodes get a PreferNoSchedule \
-         taint. Up to `max_surge` new Machines are created first; one that is not Ready within \
+         version upgrade replaces all nodes, in all worker pools and zones in parallel. `max_surge` and \
+         `max_unavailable` are divided among a pool's zones, so a surge of 1 goes to the first zone. A zone that gets \
+         neither drains one node at a time, before its replacement exists. Old nodes get a PreferNoSchedule \
+         taint. A zone's surge Machines are created first; one that is not Ready within \
          `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
          are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
          remaining pods are deleted with a grace period of 0, bypassing PodDisruptionBudgets. The drain does not \
@@ -72,6 +74,7 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
         "gardener/machine-controller-manager pkg/controller/deployment_rolling.go",
         "gardener/machine-controller-manager pkg/util/provider/app/options/options.go",
         "gardener/gardener pkg/component/nodemanagement/machinecontrollermanager/provider.go",
+        "gardener/gardener-extension-provider-aws pkg/controller/worker/machines.go",
         SHOOT_UPDATES_CITATION,
     ],
 };
@@ -85,7 +88,7 @@ settings! { static GARDENER_MCM_SETTINGS = [
     MAX_SURGE: IntOrPercent = int_or_percent_setting(
         "max_surge",
         "1",
-        "Maximum number of extra Machines in a worker pool during the rollout (maxSurge).",
+        "Maximum number of extra Machines in a worker pool during the rollout (maxSurge), divided among its zones.",
         GARDENER_WORKER_API_CITATION,
     ),
     MAX_UNAVAILABLE: IntOrPercent = int_or_percent_setting(
@@ -116,6 +119,10 @@ settings! { static GARDENER_MCM_SETTINGS = [
         MCM_OPTIONS_CITATION,
     ),
 ]}
+
+fn executor(values: &SettingValues) -> PlanExecutor {
+    PlanExecutor::new(gardener_upgrade_plan(values)).divided_among_zones()
+}
 
 fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
     let (surge, unavailable) = (values.get(MAX_SURGE), values.get(MAX_UNAVAILABLE));

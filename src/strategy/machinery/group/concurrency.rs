@@ -12,7 +12,7 @@ use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
 use crate::strategy::machinery::plan::*;
-use crate::strategy::machinery::surge::surge_limit;
+use crate::strategy::machinery::surge::{Partition, surge_limit};
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::reported::WatchedState;
 
@@ -28,6 +28,8 @@ impl NodeGroupUpgrade {
                 let most = if self.lacks_surge_capacity { 1 } else { most.of(self.initial_size).max(1) };
                 most.saturating_sub(under_way + unready).min(self.pending_nodes.len())
             }
+            // Each zone admits its own number.
+            Concurrency::Surge { .. } if self.options.divides_among_zones => self.pending_nodes.len(),
             Concurrency::Surge { surge, unavailable } => {
                 let surge = surge.of(self.initial_size).min(surge_limit(stage, self.group, self.initial_size, turn));
                 let most = (surge + unavailable.of(self.initial_size)).max(1);
@@ -72,9 +74,19 @@ impl NodeGroupUpgrade {
         (has_pending || !self.running_node_upgrades.is_empty()).then_some(zone)
     }
 
+    /// Whether the node's zone upgrades as many nodes as its share allows. Without any share, that is one.
+    fn is_zone_busy(&self, node: NodeId, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
+        let Concurrency::Surge { surge, unavailable } = stage.pace else { return false };
+        let partition = Partition::of(node, &self.options, turn.seen);
+        let most = partition.share(surge, self.initial_size) + partition.share(unavailable, self.initial_size);
+        let zones = self.running_node_upgrades.iter().map(|upgrade| turn.seen.instance(upgrade.original_node()).zone);
+        zones.filter(|zone| partition.has(*zone)).count() >= most.max(1)
+    }
+
     /// Whether the tool may start on the node. `zone` is the [`Self::unfinished_zone`].
     fn admits(&self, node: NodeId, zone: Option<ZoneId>, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
-        if zone.is_some_and(|zone| zone != turn.seen.instance(node).zone) {
+        let is_elsewhere = zone.is_some_and(|zone| zone != turn.seen.instance(node).zone);
+        if is_elsewhere || self.options.divides_among_zones && self.is_zone_busy(node, stage, turn) {
             return false;
         }
         let annotations = self.options.honored_annotations;
