@@ -9,6 +9,7 @@ use crate::config::printed::printed_key;
 use crate::engine::dist::Dist;
 use crate::scenario::loading::load::Scenario;
 use crate::strategy::entry::descriptor::{Descriptor, StrategyEvidence};
+use crate::strategy::machinery::Plan;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::operators::{ReplicatedApp, worst_case};
 
@@ -57,8 +58,9 @@ fn unmeasured_pools(scenario: &Scenario) -> Vec<PoolId> {
         let own = scenario.plan.pool_strategies.iter().find(|own| own.pool == pool);
         own.map_or_else(|| scenario.plan.strategy.descriptor(), |own| *own.tool)
     };
+    let has_booting_steps = scenario.plan.strategy.plan.as_ref().is_some_and(Plan::boots_workers);
     let is_unmeasured = |tool: Descriptor| {
-        let stops_nodes = tool.replaces_nodes && !tool.is_calculated || tool.reboots_nodes;
+        let stops_nodes = tool.replaces_nodes && !tool.is_calculated || tool.reboots_nodes || has_booting_steps;
         tool.evidence == StrategyEvidence::Documentation && stops_nodes
     };
     let upgraded = scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade && pool.count > 0);

@@ -67,6 +67,12 @@ impl PlanRunConfig {
     }
 }
 
+impl Plan {
+    pub(crate) fn boots_workers(&self) -> bool {
+        self.stages.iter().any(|stage| stage.groups != Groups::Masters && boots_nodes(stage))
+    }
+}
+
 fn boots_nodes(stage: &Stage) -> bool {
     stage.surge.is_some() || stage.steps.iter().any(Step::boots_node)
 }
@@ -127,7 +133,7 @@ impl PlanExecutor {
 
     /// Whether the plan launches or reboots any worker.
     pub(crate) fn boots_workers(&self) -> bool {
-        self.config.plan.stages.iter().any(|stage| stage.groups != Groups::Masters && boots_nodes(stage))
+        self.config.plan.boots_workers()
     }
 
     /// Estimates how long the plan spends in the waits that it states, such as soaks.
