@@ -416,10 +416,10 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
     ranking
 }
 
-/// Whether two variants have the same runs, and nothing else ranks them.
+/// Whether two variants have the same runs, also under forced conditions, and nothing else ranks them.
 pub(super) fn is_same_contender(one: &VariantResult, other: &VariantResult) -> bool {
     let has_same_runs = one.runs.iter().zip(&other.runs).all(|(one, other)| one.digest == other.digest);
-    has_same_runs && deciding_rank_criterion(one, other).is_none()
+    has_same_runs && one.search_digest == other.search_digest && deciding_rank_criterion(one, other).is_none()
 }
 
 /// Whether `downtime` is clearly longer than `least`, in seconds, although a limit allows it.

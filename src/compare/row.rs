@@ -87,6 +87,9 @@ pub struct VariantResult {
     pub(crate) gate: Option<GateResult>,
     /// The number of runs that `rollproof run` makes, however few seeds are compared.
     pub search_runs: u64,
+    /// The hash of those runs, which include the forced conditions.
+    #[serde(skip)]
+    pub(super) search_digest: String,
     /// The values that were assumed for the variant, each tested as `rollproof run` does.
     pub assumptions: Vec<Assumption>,
     /// Whether only open assumptions make `verdict` undecided. They never affect a rank.

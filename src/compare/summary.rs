@@ -94,6 +94,7 @@ impl VariantRuns<'_> {
             replay: None,
             gate: None,
             search_runs: 0,
+            search_digest: String::new(),
             assumptions: Vec::new(),
             holds_on_guesses: false,
             table: Table::new(scenario),

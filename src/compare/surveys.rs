@@ -37,6 +37,7 @@ pub(super) struct VariantSurvey {
     invariants: Vec<InvariantResult>,
     worst: Worst,
     runs: u64,
+    digest: String,
     /// The number of events of the first run.
     pub(super) events: u64,
     /// The lowest seed that does not hold.
@@ -97,6 +98,7 @@ impl VariantSurvey {
             caveats,
             invariants,
             runs: survey.totals.runs,
+            digest: survey.totals.digest.clone(),
             events: survey.events,
             first_failure: survey.failures.first,
             cases_per_assumption: survey.cases_per_assumption(&Policy::of(scenario)),
@@ -132,6 +134,7 @@ impl VariantSurvey {
         row.invariants.clone_from(&self.invariants);
         row.assumptions.clone_from(&self.caveats.assumptions);
         row.search_runs = self.runs;
+        row.search_digest.clone_from(&self.digest);
         row.table = table;
         self.add_least_ready(row, scenario);
         Ok(())
