@@ -25,12 +25,14 @@ mod workload;
 pub(crate) mod workload_change;
 
 use crate::base::Collect;
+use crate::base::words::format_duration;
 use crate::base::words::listed;
 use crate::sim::result::findings::ACCEPT_OUTAGE_ADVICE;
 use crate::strategy::entry::descriptor::Role;
 use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::ids::AppId;
 use crate::world::spec::app::PodController;
+use crate::world::spec::app::slowest;
 use change::SettingChange;
 use scenario_index::ScenarioIndex;
 use tool::ToolAdjustment;
@@ -235,12 +237,13 @@ impl ScenarioIndex<'_> {
     }
 
     pub(super) fn bypassed_pdb_remedy(&self, app: AppId) -> Remedy {
+        let slow_start = self.slow_start_fix(app);
         let words = match self.app(app).controller {
             PodController::Job => "upgrade after the Job has finished, because it may not replace an evicted pod",
             PodController::Unmanaged => BARE_POD_FIX,
-            PodController::Controller if self.evicts_until_deadline() => {
-                "give replacement pods the capacity to become Ready before the drain reaches its time limit"
-            }
+            PodController::Controller if self.evicts_until_deadline() => slow_start.as_deref().unwrap_or(
+                "give replacement pods the capacity to become Ready before the drain reaches its time limit",
+            ),
             PodController::Controller => "",
         };
         Remedy::with_only_manual_steps(words)
@@ -249,6 +252,15 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
             .with_alternative(self.grow_node_pool_change(Some(app)))
+    }
+
+    /// The fix if a replacement pod can take longer to start than a drain waits for it.
+    fn slow_start_fix(&self, app: AppId) -> Option<String> {
+        let start_up = slowest(&self.app(app).start_up);
+        let limit = self.scenario.drain_limit(app).filter(|limit| limit.time < start_up)?;
+        let [start_up, waited] = [start_up, limit.time].map(|time| format_duration(time.as_secs_f64()));
+        let path = limit.path;
+        Some(format!("shorten the start-up of {start_up}, or move the pods first: a drain waits {waited} ({path})"))
     }
 
     /// Whether the tool uses the Eviction API, but gives a drain only so much time.
