@@ -100,11 +100,19 @@ fn describe_finding<'f>(comparison: &Comparison, alike: &[(&'f Finding, usize)])
         label,
         kind: finding.label(),
         harm: with_variants(comparison, &harm(finding), &titles),
-        cause: (!finding.accepted).then(|| finding.usual_explanation().unwrap_or(finding.explanation).to_owned()),
+        cause: (!finding.accepted).then(|| causes(finding)),
         fix: fixable.map(|finding| finding_list::fix_sentence(&[finding], FindingListOptions::default())),
         is_accepted: finding.accepted,
     };
     Some((finding, problem))
+}
+
+/// The finding's own cause, as `run` gives it, and then that of a smaller harm which is more common.
+fn causes(finding: &Finding) -> String {
+    match finding.usual_explanation() {
+        Some(usual) => format!("{} Also: {usual}", finding.explanation),
+        None => finding.explanation.to_owned(),
+    }
 }
 
 /// The finding's title. One without a downtime also says which condition it takes.

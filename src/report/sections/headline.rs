@@ -11,6 +11,7 @@ use crate::sim::result::findings::Finding;
 use crate::sim::result::magnitude::Tier;
 use crate::sim::result::outcome::Outcome;
 use crate::sim::result::status::WorkloadStatus;
+use crate::sim::result::trigger::Trigger;
 
 /// A number of workloads, and the verb phrase for them in the singular and in the plural.
 type Clause = (usize, String, String);
@@ -129,6 +130,14 @@ fn losses(losing: &[&Finding], all: &[Finding], is_minor: bool) -> Vec<Clause> {
     }
 }
 
+/// The runs that exceed the threshold. A rare outage counts in every run that has it, as in its finding.
+fn onset_of(finding: &Finding) -> Option<Trigger> {
+    let onset = finding.magnitude.onset?;
+    let is_counted = finding.severity == Severity::Outage && finding.magnitude.allowance.is_none() && onset.hits() > 0;
+    let outages = finding.trigger.filter(|trigger| is_counted && trigger.hits() > 0 && !trigger.is_certain());
+    Some(outages.unwrap_or(onset))
+}
+
 /// The workloads that exceed their threshold only in some runs, with what that takes for `first`, the worst of them.
 fn conditional_loss(first: &Finding, losing: &[&Finding]) -> Clause {
     let alike = losing.iter().filter(|finding| finding.tier() == Tier::SometimesAbove);
@@ -140,8 +149,8 @@ fn conditional_loss(first: &Finding, losing: &[&Finding]) -> Clause {
         Severity::Outage => "can have an outage",
         Severity::Blocks | Severity::Errors | Severity::Violation | Severity::Warning => "can lose traffic",
     };
-    let onset = first.magnitude.onset.map(|trigger| trigger.phrase()).unwrap_or_default();
-    let is_shared = alike.filter_map(|finding| finding.magnitude.onset).all(|trigger| trigger.phrase() == onset);
+    let onset = onset_of(first).map(Trigger::phrase).unwrap_or_default();
+    let is_shared = alike.filter_map(|finding| onset_of(finding)).all(|trigger| trigger.phrase() == onset);
     let text = if is_shared || count == 1 { format!("{harm} {onset}") } else { format!("{harm} (the worst {onset})") };
     (count, text.clone(), text)
 }
