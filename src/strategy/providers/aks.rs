@@ -92,7 +92,9 @@ static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, drained and \
          deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
          leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
-         deletes during the upgrade are skipped.",
+         deletes during the upgrade are skipped.\n\nA node stays in the load balancer until it fails the health probe. \
+         Azure's cloud provider keeps a cordoned or NotReady node, and removes one only for the label \
+         exclude-from-external-load-balancers, which no source shows the upgrade to set.",
     settings: AKS_ROLLING_SETTINGS,
     sources: AKS_ROLLING_UPGRADE_CITATIONS,
 };
@@ -117,6 +119,7 @@ const AKS_ROLLING_UPGRADE_CITATIONS: &[&str] = &[
     AKS_ROLLING_UPGRADE_CITATION,
     "AKS documentation, upgrade-conceptual, upgrade-options",
     "Azure/AKS issues 4818 (no capacity for surge nodes), 5340 (cluster autoscaler during an upgrade)",
+    "kubernetes-sigs/cloud-provider-azure pkg/provider/azure.go, updateNodeCaches",
     AKS_PDB_PRECHECK_CITATION,
 ];
 /// Citation for the PodDisruptionBudget check that rejects an upgrade before it starts.
