@@ -1,7 +1,7 @@
 //! Classifies the harm in a run with faults by comparing it with runs that have the same faults but no upgrade.
 //!
 //! Harm is *ordinary* if such a run does as much. It is a *residual risk* (unavoidable) if such a run does as much once
-//! the upgrade's leader failovers and API reconnections are added. Otherwise it is a *flaw* (avoidable). Each workload
+//! the upgrade's unavoidable events are added. Otherwise it is a *flaw* (avoidable). Each workload
 //! is compared on its time at risk of dropping requests and on its longest total outage.
 
 use std::borrow::Cow;
@@ -108,6 +108,8 @@ struct HarmInNoUpgradeRuns {
     /// are also simulated. At least as bad as `without_upgrade`.
     with_replayed_failovers: WorstHarmWithoutUpgrade,
     failovers: Vec<ControlPlaneFailover>,
+    /// Whether `with_replayed_failovers` also has the eviction of the pod that the fault hit.
+    has_eviction: bool,
 }
 
 impl HarmClassifier {
@@ -406,7 +408,19 @@ impl HarmClassifier {
                 }
             }
         }
-        Ok(HarmInNoUpgradeRuns { without_upgrade, with_replayed_failovers: replayed, failovers: overlapping })
+        let mut has_eviction = false;
+        for excess in unexplained(&replayed).filter(|it| is_evicted_meanwhile(run, it.worst_in(&without_upgrade))) {
+            for trial in controls.fresh_runs(excess.app, faults) {
+                if self.exceeds_controls(&excess, &replayed)
+                    && let Some(measured) = controls.simulate_extra(trial.with_eviction(), faults, stop)?
+                {
+                    replayed.lengthen(&measured.harm);
+                    has_eviction = true;
+                }
+            }
+        }
+        let failovers = overlapping;
+        Ok(HarmInNoUpgradeRuns { without_upgrade, with_replayed_failovers: replayed, failovers, has_eviction })
     }
 
     fn build_violations(
@@ -421,7 +435,7 @@ impl HarmClassifier {
         let violation = |excess: &HarmBeyondNoUpgradeRuns| {
             let compared =
                 compared.filter(|_| self.uses_controls(&excess.invariant) && excess.measure != HarmMetric::Invariant);
-            let replayed = compared.filter(|compared| !compared.failovers.is_empty());
+            let replayed = compared.filter(|compared| compared.has_eviction || !compared.failovers.is_empty());
             let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_in(controls).as_nanos();
             let breach = run.outcome.stated.open(&excess.invariant).find(|it| it.claim.target.workload() == excess.app);
             let example = ViolatingRun {
@@ -437,6 +451,7 @@ impl HarmClassifier {
                 replayed_ns: replayed.map(|compared| worst_ns(&compared.with_replayed_failovers)),
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),
                 reconnection: had(ControlPlaneFailoverKind::ApiReconnection),
+                eviction: compared.is_some_and(|compared| compared.has_eviction),
                 lost: run.outcome.requests.lost,
                 reading: breach.and_then(|breach| breach.worst),
             };
@@ -454,6 +469,13 @@ impl HarmClassifier {
             }
         }
     }
+}
+
+/// Whether the only fault hit a pod that began to terminate before its `ordinary` harm would have ended.
+fn is_evicted_meanwhile(run: RunToClassify<'_>, ordinary: Span) -> bool {
+    let [(_, injected)] = run.faults else { return false };
+    let deleted = run.outcome.impact.hit_pod_deleted;
+    !ordinary.is_zero() && deleted.is_some_and(|at| at <= *injected + with_tolerance(ordinary))
 }
 
 /// Zero if `invariant` is not about a quorum. Among several applications, the longest time counts.

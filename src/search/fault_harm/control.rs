@@ -17,6 +17,7 @@ use crate::fault::trigger::Trigger;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::upgrade::strategy::SelectedStrategy;
 use crate::search::runs::placement::TargetedFault;
+use crate::sim::parts::faults::ReplayedFailoverChange;
 use crate::sim::result::workloads::ClientDisruption;
 use crate::sim::simulation::{RunError, RunOptions, Simulation, settles_within};
 use crate::strategy::manual::none::NONE;
@@ -56,6 +57,14 @@ pub(crate) struct NoUpgradeRunSpec {
     /// between runs.
     injection_delay_steps: u64,
     targets: Vec<FaultTarget>,
+    /// Whether the pod that the fault hits is deleted at the same moment.
+    evicts: bool,
+}
+
+impl NoUpgradeRunSpec {
+    pub(crate) fn with_eviction(self) -> NoUpgradeRunSpec {
+        NoUpgradeRunSpec { evicts: true, ..self }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -175,7 +184,13 @@ impl NoUpgradeBaselineSimulator {
                 // The seed decides pod placement. Keep it the same until the fault has been tried on every target.
                 let seed = (index / targets) as u64 + 1;
                 let targets = alike.iter().enumerate().map(target).collect_vec();
-                let trial = NoUpgradeRunSpec { cluster_index, seed, injection_delay_steps: index as u64, targets };
+                let trial = NoUpgradeRunSpec {
+                    cluster_index,
+                    seed,
+                    injection_delay_steps: index as u64,
+                    targets,
+                    evicts: false,
+                };
                 if let Some(run) = self.simulate_without_upgrade(trial, faults, None, stop)? {
                     sample.add(Arc::new(run));
                 }
@@ -188,7 +203,7 @@ impl NoUpgradeBaselineSimulator {
     /// same fault targets as the run under test.
     pub(crate) fn same_seed_run(faults: &[InjectedFault<'_>], seed: u64) -> NoUpgradeRunSpec {
         let targets = faults.iter().map(|(fault, _)| fault.target).collect_vec();
-        NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets }
+        NoUpgradeRunSpec { cluster_index: 0, seed, injection_delay_steps: 0, targets, evicts: false }
     }
 
     /// The parameters of extra runs without an upgrade, in which the node faults hit the nodes that host `app` or
@@ -210,7 +225,7 @@ impl NoUpgradeBaselineSimulator {
             };
             let targets = (first..).zip(faults).map(target).collect_vec();
             let cluster_index = self.clusters.len() - 1;
-            NoUpgradeRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets }
+            NoUpgradeRunSpec { cluster_index, seed: 1, injection_delay_steps: u64::from(first), targets, evicts: false }
         };
         self.pods_around(app).into_iter().map(trial).collect_vec()
     }
@@ -242,6 +257,7 @@ impl NoUpgradeBaselineSimulator {
             seed: FIRST_FRESH_SEED + run as u64,
             injection_delay_steps: run as u64,
             targets: candidates.iter().enumerate().map(|(nth, all)| all[(run + nth) % all.len()]).collect_vec(),
+            evicts: false,
         };
         (0..CONFIRMATION_RUNS as usize).map(trial).collect_vec()
     }
@@ -287,6 +303,9 @@ impl NoUpgradeBaselineSimulator {
         for ((fault, at), target) in faults.iter().zip(&run_spec.targets) {
             let (at, target) = (shifted(*at), *target);
             run.add_fault(FaultSpec { target, trigger: Trigger::At(at), ..(*fault).clone() }, Some(at));
+        }
+        if run_spec.evicts {
+            run.schedule_change(begin, ReplayedFailoverChange::DeleteHitPod);
         }
         if let Some(replay) = failover_replay {
             let master = |it: &FaultTarget| if let FaultTarget::Master(master) = it { Some(*master) } else { None };

@@ -159,8 +159,8 @@ pub struct WorstFaultRun {
     /// How long the harm lasted in the worst run with the same faults but no upgrade, in seconds. `None` if not
     /// measured.
     pub control_s: Option<f64>,
-    /// How long the harm lasted, in seconds, in a run with the same faults, leader failovers and API reconnections but
-    /// no upgrade. `None` if no failover or reconnection overlapped the harm.
+    /// How long the harm lasted, in seconds, in a run with the same faults and unavoidable events, but no upgrade.
+    /// `None` if no such event overlapped the harm.
     pub unavoidable_s: Option<f64>,
     /// The number of lost requests.
     pub lost: u64,

@@ -28,19 +28,34 @@ pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool,
     }
 }
 
-pub(super) fn residual_title(kinds: &str, run: &ViolatingRun) -> String {
-    let when = if run.failover { "the controller manager changes leader" } else { "an API server restarts" };
-    format!("fault {kinds} does more harm while {when}")
+/// When the fault does more harm, and why no plan avoids that.
+const fn unavoidable_event(run: &ViolatingRun) -> (&'static str, &'static str) {
+    if run.eviction {
+        (
+            "its pod is evicted",
+            "Every drain evicts pods. One that has just failed runs no preStop hook and is not restarted, so it gets \
+             requests until it is deregistered.",
+        )
+    } else if run.failover {
+        (
+            "the controller manager changes leader",
+            "Every control-plane upgrade makes kube-controller-manager change leader, which pauses endpoint updates \
+             and restarts the node monitor grace period.",
+        )
+    } else {
+        (
+            "an API server restarts",
+            "Every control-plane upgrade restarts the API servers, which delays clients until they reconnect.",
+        )
+    }
 }
 
-pub(super) const fn why_harm_is_unavoidable(example: &ViolatingRun) -> &'static str {
-    match example.failover {
-        true => {
-            "Every control-plane upgrade makes kube-controller-manager change leader, which pauses endpoint updates \
-             and restarts the node monitor grace period."
-        }
-        false => "Every control-plane upgrade restarts the API servers, which delays clients until they reconnect.",
-    }
+pub(super) fn residual_title(kinds: &str, run: &ViolatingRun) -> String {
+    format!("fault {kinds} does more harm while {}", unavoidable_event(run).0)
+}
+
+pub(super) const fn why_harm_is_unavoidable(run: &ViolatingRun) -> &'static str {
+    unavoidable_event(run).1
 }
 
 pub(super) const MANAGED_EXPLANATION: &str = "The fault delays endpoint updates and the replacement of pods. The \

@@ -28,7 +28,7 @@ pub(crate) type FaultKeys = Vec<(String, String)>;
 pub(crate) enum HarmAvoidability {
     /// Harm that a different upgrade plan could avoid.
     Flaw,
-    /// Harm from a leader failover or an API reconnection, which no upgrade plan avoids.
+    /// Harm from a leader failover, an API reconnection or the eviction of the failed pod, which no upgrade plan avoids.
     Unavoidable,
     /// Harm from a fault in a control plane that a cloud provider manages. It counts as unavoidable.
     Provider,
@@ -71,6 +71,9 @@ pub(crate) struct ViolatingRun {
     pub(crate) failover: bool,
     /// Whether an API server's clients had to reconnect while the fault did harm.
     pub(crate) reconnection: bool,
+    /// Whether the pod that the fault hit was evicted before it had recovered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) eviction: bool,
     pub(crate) lost: u64,
     /// For a limit that the user states, the worst value and the limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -74,6 +74,7 @@ impl Simulation {
             workloads,
             at_risk_until: self.statistics.exposed.last_interval_end(now),
             failovers: self.statistics.failovers.completed.iter().filter(is_planned).copied().collect_vec(),
+            hit_pod_deleted: self.faults.hit_pod.and_then(|pod| self.world.store().pods().now(pod).deleting),
             fault_injections: injections.map(|(fault, first)| (*fault, first.at)).collect_vec(),
         }
     }

@@ -18,7 +18,7 @@ use crate::observe::ObservedEvent;
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::outcome::FiredFault;
 use crate::world::cluster::World;
-use crate::world::ids::{FaultId, MasterId, NodeId};
+use crate::world::ids::{FaultId, MasterId, NodeId, PodId};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::event::Event;
 use crate::world::messages::fact::{Fact, UpgradeUnit};
@@ -45,6 +45,8 @@ pub(in crate::sim) struct FaultInjector {
     due_repairs: Vec<(FaultId, Time, Disturbance)>,
     endless_flaps: Vec<NodeId>,
     last_repaired_at: Option<Time>,
+    /// The pod that the latest fault with such a target has hit.
+    pub(in crate::sim) hit_pod: Option<PodId>,
     /// The end of the upgrade's tail. No fault recurs after it, so that a run can wait for all its faults to end.
     pub(in crate::sim) closes_at: Time,
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
@@ -62,6 +64,8 @@ pub(crate) enum ReplayedFailoverChange {
     ApplyDisturbance(Disturbance),
     /// Connects all load-balanced API clients to this API server.
     MoveClientsToApiServer(MasterId),
+    /// Deletes the pod that a fault has just hit.
+    DeleteHitPod,
 }
 
 /// Predetermined times for all injections of randomly recurring faults before `until`. Later ones stay random.
@@ -109,6 +113,7 @@ impl FaultInjector {
             due_repairs: Vec::new(),
             endless_flaps: Vec::new(),
             last_repaired_at: None,
+            hit_pod: None,
             closes_at: Time::NEVER,
             scripted_changes: Vec::new(),
             fixed_times: None,
@@ -339,6 +344,7 @@ impl FaultInjector {
             match *change {
                 ReplayedFailoverChange::ApplyDisturbance(disturbance) => world.disturb(disturbance),
                 ReplayedFailoverChange::MoveClientsToApiServer(master) => world.pin_clients_to_api_server(master),
+                ReplayedFailoverChange::DeleteHitPod => world.disturb(Disturbance::DeletePod(self.hit_pod?)),
             }
             return None;
         }
@@ -356,6 +362,9 @@ impl FaultInjector {
             self.finish_fault(fault.index(), world);
             return None;
         };
+        if let Some(ResolvedTarget::Pod(pod)) = target {
+            self.hit_pod = Some(pod);
+        }
         self.first_injection_and_count[fault.index()].get_or_insert((world.now(), 0)).1 += 1;
         world.effects().facts.push(Fact::FaultInjected { fault });
         world.disturb(disturbance);

@@ -213,6 +213,8 @@ pub(crate) struct RunClientImpact {
     /// The leader failovers and API reconnections that began during or shortly after a step of the control-plane
     /// upgrade.
     pub(crate) failovers: Vec<ControlPlaneFailover>,
+    /// When the pod that a fault has hit began to terminate.
+    pub(crate) hit_pod_deleted: Option<Time>,
     /// When each fault was injected, in time order.
     pub(crate) fault_injections: Vec<(FaultId, Time)>,
 }
