@@ -277,7 +277,7 @@ mod tests {
                     }
                     Role::DrainRetries(_) => matches!(setting.kind, SettingKind::Count { .. }),
                     Role::Evicts => matches!(setting.kind, SettingKind::Bool | SettingKind::IntOrPercent),
-                    Role::SkipsEviction | Role::EmptyDir | Role::IgnoreDaemonSets => {
+                    Role::SkipsEviction | Role::StopsOnDrainError | Role::EmptyDir | Role::IgnoreDaemonSets => {
                         matches!(setting.kind, SettingKind::Bool)
                     }
                 };

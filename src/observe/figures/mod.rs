@@ -332,7 +332,8 @@ impl RunStatistics {
         }
     }
 
-    /// After a fault, a task counts only if a step of the upgrade has killed it on a healthy node.
+    /// After a fault, a task counts only if a step of the upgrade has killed it on a node that was healthy since the
+    /// eviction. No tool can wait for the pods of an unreachable node.
     fn on_task_killed(&mut self, pod: PodId, cause: KillCause, observed: &ObservedEvent, store: &Store) {
         if let Some(((_, injection), node)) = self.pod_removals.injections.last().zip(store.pods().now(pod).node) {
             let mut steps = self.steps.iter().filter(|step| step.unit == UpgradeUnit::Node(node));
@@ -340,7 +341,10 @@ impl RunStatistics {
             let is_upgraded =
                 steps.any(|step| step.phase == StepPhase::Transition || is_drain && step.phase == StepPhase::Draining);
             let is_targeted = injection.event == observed.event || self.killed_tasks.faulted.contains(&pod);
-            if is_targeted || !is_upgraded || store.nodes().now(node).ready == NodeReady::Unknown {
+            let object = store.nodes().now(node);
+            let evicted = store.pods().now(pod).deleting.unwrap_or(Time::NEVER);
+            let has_returned = object.ready == NodeReady::True && object.ready_since > evicted;
+            if is_targeted || !is_upgraded || object.ready == NodeReady::Unknown || has_returned {
                 return;
             }
         }

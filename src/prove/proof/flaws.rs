@@ -251,8 +251,9 @@ fn add_cause(flaw: &mut Risk, problem: &DiagnosedProblem, indexes: &[ScenarioInd
     }
     flaw.moment.clone_from(&problem.moment);
     flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
-    if problem.evidence.quorum_loss.is_some() && flaw.example.invariant == invariants::APP_QUORUM {
-        flaw.application = problem.subject.workload().map(|app| indexes[0].app(app).name.clone());
+    let has_lost_quorum = problem.evidence.quorum_loss.is_some() && flaw.example.invariant == invariants::APP_QUORUM;
+    if has_lost_quorum || matches!(problem.subject, AffectedObject::Tasks(_)) {
+        flaw.application = problem.subject.target().map(|app| indexes[0].app(app).name.clone());
         flaw.name_application();
     }
     let remedy = indexes.get(flaw.faults as usize)?.remedy_for_causes(problem.subject.target(), &problem.causes);

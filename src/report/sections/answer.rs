@@ -4,7 +4,9 @@ use super::headline;
 use super::measured::Plan;
 use super::scorecard::faults_in_words;
 use crate::base::words::{counted, listed};
-use crate::observe::invariants::{API_PATH, APP_QUORUM, AVAILABILITY, COMPLETION, ETCD_QUORUM, NO_EXPOSURE, NO_LOSS};
+use crate::observe::invariants::{
+    API_PATH, APP_QUORUM, AVAILABILITY, COMPLETION, ETCD_QUORUM, NO_EXPOSURE, NO_LOSS, TASKS,
+};
 use crate::prove::report::Proof;
 use crate::report::sections::finding::objection;
 use crate::scenario::caveats::accepted::Severity;
@@ -77,6 +79,7 @@ fn effect(flaw: &Risk) -> String {
     match flaw.worst.invariant.as_str() {
         ETCD_QUORUM => "break etcd quorum".to_owned(),
         APP_QUORUM => format!("break the quorum of {}", flaw.application.as_deref().unwrap_or("an application")),
+        TASKS => format!("kill pods of {}", flaw.application.as_deref().unwrap_or("a workload")),
         API_PATH => "take the API down".to_owned(),
         NO_EXPOSURE | NO_LOSS => "fail requests".to_owned(),
         AVAILABILITY => "leave pods missing after the upgrade".to_owned(),

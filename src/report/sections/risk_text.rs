@@ -2,6 +2,7 @@
 
 use crate::base::Collect;
 use crate::base::words::{abbreviated_list, counted, format_count, format_duration, listed};
+use crate::observe::invariants::APP_QUORUM;
 use crate::observe::invariants::ETCD_QUORUM;
 use crate::prove::report::Proof;
 use crate::report::layout::page::{ColorRole, Page};
@@ -164,7 +165,7 @@ pub(crate) fn flaw_headline(flaw: &Risk) -> String {
         HarmMetric::TotalOutage => format!("{}: all requests fail for up to {time}", subject(flaw)),
         HarmMetric::TimeAtRisk => format!("{}: some requests fail for up to {time}", subject(flaw)),
         HarmMetric::Invariant if flaw.worst.invariant == ETCD_QUORUM => format!("etcd loses quorum for up to {time}"),
-        HarmMetric::Invariant => match &flaw.application {
+        HarmMetric::Invariant => match flaw.application.as_ref().filter(|_| flaw.worst.invariant == APP_QUORUM) {
             Some(application) => format!("{application} loses quorum for up to {time}"),
             None => return flaw.title.clone(),
         },

@@ -53,6 +53,7 @@ rules! {
         explanation: "An API error ends the drain early, and the upgrade tool stops the node anyway.",
         fix: "keep the API available during drains, and make the tool stop after a failed drain",
         source: DRAIN,
+        remedy: Fix::Cluster(|index| index.aborted_drain_remedy()),
     }
     GraceOverridden "grace-overridden" Violation {
         explanation: "Pods are deleted with less than their own grace period.",

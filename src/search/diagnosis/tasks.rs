@@ -19,10 +19,12 @@ pub(super) fn diagnose(
 ) -> Option<DiagnosedProblem> {
     let kills = evidence.kills?;
     let was_drained = kills.after.is_some() || evidence.pdb_violation.is_some();
-    // The first match wins: a missing or aborted drain, then the kind of workload, then how the pod was killed.
+    // The first match wins: an aborted or missing drain, then the kind of workload, then how the pod was killed.
     let cause = match kills.cause {
+        KillCause::NodeStopped if outcome.upgrade.has_aborted_drain && !index.app(app).is_daemon() => {
+            RootCause::DrainAborted
+        }
         KillCause::NodeStopped if !was_drained => RootCause::TaskNotDrained,
-        KillCause::NodeStopped if outcome.upgrade.has_aborted_drain => RootCause::DrainAborted,
         _ if index.is_awaited_job(app) => RootCause::ForcedStop,
         _ if index.app(app).completes() => RootCause::JobEvicted,
         _ if index.app(app).works_until_killed() => RootCause::TaskIgnoresSigterm,

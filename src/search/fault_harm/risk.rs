@@ -485,7 +485,7 @@ impl Risk {
         }
     }
 
-    /// Puts the name of `application` into the texts of a loss of quorum.
+    /// Puts the name of `application` into the texts of a loss of quorum or of killed tasks.
     pub(crate) fn name_application(&mut self) {
         let Some(name) = &self.application else { return };
         self.title = self.title.replacen(UNNAMED_APPLICATION, name, 1);

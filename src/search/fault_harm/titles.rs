@@ -16,6 +16,9 @@ pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool,
         HarmMetric::Invariant if example.invariant == invariants::APP_QUORUM => {
             format!("{UNNAMED_APPLICATION} loses quorum")
         }
+        HarmMetric::Invariant if example.invariant == invariants::TASKS => {
+            format!("pods of {UNNAMED_APPLICATION} are killed before they finish")
+        }
         HarmMetric::Invariant if example.invariant == invariants::AVAILABILITY => "pods stay missing".to_owned(),
         HarmMetric::Invariant if workloads.is_empty() => format!("invariant {} is violated", example.invariant),
         HarmMetric::Invariant => format!("invariant {} is violated by {subject}", example.invariant),

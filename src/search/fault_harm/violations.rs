@@ -16,7 +16,7 @@ use crate::observe::invariants;
 use crate::scenario::defaults::stress::Stress;
 use crate::sim::result::invariants::Margins;
 
-/// Stands for a replicated application until its flaw is diagnosed.
+/// Stands for a replicated application, or a workload with killed tasks, until its flaw is diagnosed.
 pub(crate) const UNNAMED_APPLICATION: &str = "an application";
 
 /// The keys of a `[[fault]]`, each with its value as TOML.
@@ -106,6 +106,9 @@ impl ViolatingRun {
             }
             HarmMetric::Invariant if self.invariant == invariants::APP_QUORUM => {
                 return format!("{UNNAMED_APPLICATION} loses quorum for {observed}");
+            }
+            HarmMetric::Invariant if self.invariant == invariants::TASKS => {
+                return format!("pods of {UNNAMED_APPLICATION} are killed before they finish");
             }
             HarmMetric::Invariant => {
                 let reading =

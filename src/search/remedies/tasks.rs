@@ -59,6 +59,10 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(evictions)
     }
 
+    pub(in crate::search) fn aborted_drain_remedy(&self) -> Remedy {
+        Remedy::default().with_alternative(self.tool_setting_changes_for(ToolAdjustment::StopOnDrainError))
+    }
+
     pub(in crate::search) fn own_grace_remedy(&self, app: AppId) -> Remedy {
         let Some(limit) =
             self.scenario.tool_limit(app, &[Role::Grace]).filter(|limit| limit.time < self.app(app).grace)

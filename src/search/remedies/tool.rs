@@ -34,6 +34,8 @@ pub(super) enum ToolAdjustment {
     LongerGrace,
     /// Drain nodes through the Eviction API, so that PodDisruptionBudgets are respected.
     UseEvictionApi,
+    /// Leave a node running if its drain has failed.
+    StopOnDrainError,
     /// Wait between draining a node and stopping it.
     PostDrainDelay,
     EmptyDir,
@@ -52,6 +54,7 @@ impl ToolAdjustment {
             Role::ProviderDeadline => false,
             Role::Grace => self == Self::LongerGrace,
             Role::Evicts | Role::SkipsEviction => self == Self::UseEvictionApi,
+            Role::StopsOnDrainError => self == Self::StopOnDrainError,
             Role::PostDrainDelay => self == Self::PostDrainDelay,
             Role::EmptyDir => self == Self::EmptyDir,
             Role::IgnoreDaemonSets => self == Self::IgnoreDaemonSets,
@@ -74,6 +77,9 @@ impl ToolAdjustment {
             ToolAdjustment::LongerGrace => ("gives pods their whole grace period", slower),
             ToolAdjustment::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
+            }
+            ToolAdjustment::StopOnDrainError => {
+                ("keeps a node running if its drain has failed", "the upgrade stops then, and must be started again")
             }
             ToolAdjustment::PostDrainDelay => {
                 ("gives load balancers time to deregister a drained node before it stops", slower)
@@ -224,7 +230,9 @@ impl ScenarioIndex<'_> {
             }
             Role::PostDrainDelay => raise(DELAY_MINS),
             Role::Evicts if amount.is_some() => (count? == 0).then_some(one),
-            Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then_some(ToolValue::Flag(true)),
+            Role::Evicts | Role::StopsOnDrainError | Role::EmptyDir | Role::IgnoreDaemonSets => {
+                (!flag?).then_some(ToolValue::Flag(true))
+            }
             Role::SkipsEviction => flag?.then_some(ToolValue::Flag(false)),
         }
     }

@@ -77,8 +77,7 @@ pub(crate) struct Descriptor {
     pub(crate) skew: SkewPolicy,
     /// The strategy to test as well if this one was only a guess. `None` means kubeadm.
     pub(crate) related: Option<&'static StrategyEntry>,
-    /// The settings that advice may change or name, in the order in which to try them. A setting that only chooses
-    /// between stopping and forcing after a drain has failed has no role.
+    /// The settings that advice may change or name, in the order in which to try them.
     pub(crate) roles: &'static [(Role, &'static str)],
     /// Finds values that the real tool rejects or ignores, given the size of the largest node pool that they apply to.
     pub(crate) check: fn(&SettingValues, u32) -> Vec<Option<ToolSettingProblem>>,
@@ -232,6 +231,8 @@ pub(crate) enum Role {
     Evicts,
     /// Nodes are drained through the Eviction API only if this is false.
     SkipsEviction,
+    /// A node whose drain has failed keeps running only if this is true.
+    StopsOnDrainError,
     /// The time between draining a node and stopping it.
     PostDrainDelay,
     /// Whether a drain may evict pods with emptyDir volumes.

@@ -7,6 +7,7 @@ use std::fmt;
 
 use super::settings::KopsSettings;
 use crate::base::{Collect, Span, Time};
+use crate::strategy::actor::step_failure::StepFailure;
 use crate::strategy::actor::turn::ActorTurn;
 use crate::strategy::actor::wait::{Poll, WaitReason};
 use crate::strategy::drain::settings::DrainSettings;
@@ -156,7 +157,10 @@ impl InstanceUpdate {
         match result {
             // The Node object is already gone, so skip the drain and terminate the instance.
             Err(ApiError::NotFound) => InstanceUpdateState::Terminate,
-            Err(error) => self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn),
+            Err(error) => {
+                turn.blame(StepFailure::Api(self.instance.node));
+                self.on_drain_failed(&format!("error cordoning node: {}", error.name()), settings, turn)
+            }
             Ok(()) if settings.release.deregisters_before_drain => {
                 InstanceUpdateState::ExcludeFromBalancers(turn.give(Command::ExcludeFromBalancers(self.instance.node)))
             }
@@ -173,6 +177,7 @@ impl InstanceUpdate {
         if let Err(error) = result
             && error != ApiError::NotFound
         {
+            turn.blame(StepFailure::Api(self.instance.node));
             let reason = format!("error excluding node from load balancer: {}", error.name());
             return self.on_drain_failed(&reason, settings, turn);
         }

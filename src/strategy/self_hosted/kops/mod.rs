@@ -43,6 +43,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         (Role::Surge, settings::MAX_SURGE.key),
         (Role::DrainTimeout, settings::DRAIN_TIMEOUT.key),
         (Role::SkipsEviction, settings::CLOUDONLY.key),
+        (Role::StopsOnDrainError, settings::FAIL_ON_DRAIN_ERROR.key),
         (Role::PostDrainDelay, settings::POST_DRAIN_DELAY.key),
     ],
     // Only a warning: a saved scenario lists the default `max_unavailable` of 0, which kOps raises to 1 if there is no
