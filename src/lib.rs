@@ -191,10 +191,11 @@ pub mod results {
     pub use crate::search::decision::baseline::AcceptedResult;
     pub use crate::search::diagnosis::checks::StaticFinding;
     pub use crate::search::fault_harm::budget::Budget;
+    pub use crate::search::fault_harm::fix::FlawFix;
     pub use crate::search::fault_harm::levels::FaultCountVerdict;
     pub use crate::search::fault_harm::outage::OutageDelay;
     pub use crate::search::fault_harm::risk::{
-        Chance, FailureRate, FlawFix, Risk, RiskWindow, Risks, StoredRisk, TriggeringFault, WorstFaultRun,
+        Chance, FailureRate, Risk, RiskWindow, Risks, StoredRisk, TriggeringFault, WorstFaultRun,
     };
     pub use crate::search::fault_harm::standing::StandingRisk;
     pub use crate::search::fault_harm::violations::HarmMetric;

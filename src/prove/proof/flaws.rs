@@ -19,8 +19,9 @@ use crate::scenario::loading::load::{self, Scenario};
 use crate::search::catalog::rule::{Property, RootCause};
 use crate::search::diagnosis::blame::Blame;
 use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem, diagnose_problems};
+use crate::search::fault_harm::fix::FlawFix;
 use crate::search::fault_harm::objective::with_objective_for;
-use crate::search::fault_harm::risk::{FlawFix, Risk};
+use crate::search::fault_harm::risk::Risk;
 use crate::search::fault_harm::violations::HarmMetric;
 use crate::search::options::InjectionCoverage;
 use crate::search::options::proof::ProveOptions;
@@ -260,7 +261,7 @@ fn add_cause(flaw: &mut Risk, problem: &DiagnosedProblem, indexes: &[ScenarioInd
     // No value follows from the cause alone, because a fault lengthens every delay.
     let words = name_other_workload(remedy.words.clone(), remedy.first_changes(), flaw);
     let fix = problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(words);
-    flaw.fix = Some(FlawFix { description: fix.clone(), set: Vec::new(), tested: false });
+    flaw.fix = Some(FlawFix::untested(fix.clone()));
     Some(Mechanism {
         cause,
         fix,
@@ -335,7 +336,7 @@ impl FixTester<'_, '_> {
         };
         let (mut changes, mut changed) = base.unwrap_or_else(|| (Vec::new(), self.scenario.clone()));
         let mut causes = problem.causes.clone();
-        let mut untested = None;
+        let mut partial: Option<FlawFix> = None;
         for _ in 0..MAX_REMEDIES_PER_FIX {
             let faulted = with_objective_for(&changed, self.proof_options, flaw.faults);
             let index = ScenarioIndex::new(&faulted);
@@ -356,20 +357,28 @@ impl FixTester<'_, '_> {
             let fault_kinds = kinds.iter().map(|kind| kind.entry.name).collect_vec();
             let key = FixTestCacheKey { set_arguments: set.clone(), fault_kinds, faults: flaw.faults, needs_sampling };
             let Some(remaining) = self.remaining_flaws(key, &changed, &kinds)? else { break };
-            let Some(left) = remaining.iter().find(|other| remains(other)).cloned() else {
+            let left = remaining.iter().filter(|other| remains(other));
+            let Some(left) = left.max_by_key(|other| other.example.severity_sort_key()).cloned() else {
                 let description = describe(&changes, flaw, group.len());
                 if flaw.example.invariant == invariants::ETCD_QUORUM {
                     self.quorum_fix = Some((changes, changed));
                 }
-                return Ok(Some(FlawFix { description, set, tested: true }));
+                return Ok(Some(FlawFix { description, set, tested: true, unknown: false }));
             };
             let diagnosed = self.diagnose(&changed, &left)?;
             if let Some(next) = diagnosed.filter(|it| subjects.contains(&it.subject.target())) {
                 causes = next.causes;
             }
-            untested = Some(self.words_after_failure(flaw, problem, &changed, &causes));
+            if flaw.example.is_reduced_in(&left.example) {
+                let description =
+                    self.partial_fix(describe(&changes, flaw, group.len()), flaw, problem, &changed, &causes);
+                partial = Some(FlawFix { set, ..FlawFix::untested(description) });
+            } else if partial.as_ref().is_none_or(|fix| fix.set.is_empty()) {
+                let in_runbook = problem.runbook.as_ref().and_then(|blame| blame.fix.clone());
+                partial = Some(in_runbook.map_or_else(FlawFix::none_known, FlawFix::untested));
+            }
         }
-        Ok(untested.map(|description| FlawFix { description, set: Vec::new(), tested: false }))
+        Ok(partial)
     }
 
     fn diagnose(&self, changed: &Scenario, flaw: &Risk) -> Result<Option<DiagnosedProblem>, SearchFailure> {
@@ -378,26 +387,19 @@ impl FixTester<'_, '_> {
         Ok(catch_enumerated_failure(diagnose)?.pop().flatten())
     }
 
-    /// The fix of a flaw that the scenario `changed` still has, because of `causes`.
-    fn words_after_failure(
+    /// The words for changes that reduce a flaw's harm. The scenario `changed` keeps the rest, because of `causes`.
+    fn partial_fix(
         &self,
+        changes: String,
         flaw: &Risk,
         problem: &DiagnosedProblem,
         changed: &Scenario,
         causes: &[RootCause],
     ) -> String {
-        let remedy = |scenario, causes| {
-            let faulted = with_objective_for(scenario, self.proof_options, flaw.faults);
-            ScenarioIndex::new(&faulted).remedy_for_causes(problem.subject.target(), causes)
-        };
-        let first = remedy(self.scenario, &problem.causes);
-        let last = remedy(changed, causes).manual_steps;
-        let words = match first.words == last {
-            true => last,
-            false => format!("{}; for the harm that remains: {last}", first.words),
-        };
-        let words = name_other_workload(words, first.first_changes(), flaw);
-        problem.runbook.as_ref().and_then(|blame| blame.fix.clone()).unwrap_or(words)
+        let faulted = with_objective_for(changed, self.proof_options, flaw.faults);
+        let rest = ScenarioIndex::new(&faulted).remedy_for_causes(problem.subject.target(), causes).manual_steps;
+        let in_runbook = problem.runbook.as_ref().and_then(|blame| blame.fix.clone());
+        in_runbook.unwrap_or_else(|| format!("{changes}; for the harm that remains: {rest}"))
     }
 
     /// The workloads to change, or `None` for the cluster. After a reduced search, these include the workloads that are
@@ -507,15 +509,15 @@ pub(crate) fn search_flaws(
     search_for_violation(scenario, options, mode, None, &mut exec)
 }
 
-/// Replays the runs that show the proof's flaws, groups the flaws, and returns the problem that was diagnosed for each.
+/// Replays the runs that show the proof's flaws, groups the flaws, and returns them as [`diagnose_each`] does.
 pub(crate) fn diagnose_flaws(
     scenario: &Scenario,
     options: &ProveOptions,
     proof: &mut Proof,
     stop: &AtomicBool,
-) -> Result<Vec<DiagnosedProblem>, SearchFailure> {
+) -> Result<Vec<Option<DiagnosedProblem>>, SearchFailure> {
     let flaws = &mut proof.risks.flaws;
     let problems = catch_enumerated_failure(|| diagnose_each(scenario, options, flaws, Some(stop)))?;
     add_causes_and_fixes(scenario, options, flaws, &problems, InjectionCoverage::Classes, false, None)?;
-    Ok(problems.into_iter().flatten().collect_vec())
+    Ok(problems)
 }

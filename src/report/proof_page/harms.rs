@@ -12,7 +12,8 @@ use crate::report::layout::safe::escape_html;
 use crate::report::replay::proof::Replays;
 use crate::report::sections::risk_text::{self, format_odds};
 use crate::scenario::loading::load::Scenario;
-use crate::search::fault_harm::risk::{Chance, FlawFix, Risk};
+use crate::search::fault_harm::fix::FlawFix;
+use crate::search::fault_harm::risk::{Chance, Risk};
 use crate::sim::result::findings::Finding;
 
 /// The copy of the scenario that `prove` saves beside the page.
@@ -161,8 +162,7 @@ fn per_upgrade(chance: Chance) -> String {
 }
 
 fn fix(fix: &FlawFix) -> String {
-    let status = if fix.tested { "Tested by simulation" } else { "Not confirmed by a test" };
-    format!("<b>{}.</b> {status}.", prose(&fix.description))
+    format!("<b>{}.</b>{}", prose(&fix.description), fix.status())
 }
 
 fn details(risk: &Risk, scenario: Option<&Scenario>) -> String {

@@ -7,9 +7,10 @@ use crate::observe::invariants::ETCD_QUORUM;
 use crate::prove::report::Proof;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::scenario::defaults::stress::Stress;
+use crate::search::fault_harm::fix::FlawFix;
 use crate::search::fault_harm::lengths::{kind_of, with_length};
 use crate::search::fault_harm::levels::FaultCountVerdict;
-use crate::search::fault_harm::risk::{Chance, FailureRate, FlawFix, Risk, TriggeringFault};
+use crate::search::fault_harm::risk::{Chance, FailureRate, Risk, TriggeringFault};
 use crate::search::fault_harm::standing::StandingRisk;
 use crate::search::fault_harm::violations::HarmMetric;
 use crate::sim::result::outcome::Verdict;
@@ -252,7 +253,11 @@ pub(crate) fn flaw_details(flaw: &Risk) -> Vec<(&'static str, String)> {
 }
 
 pub(crate) fn format_fix(fix: &FlawFix) -> String {
-    format!("{} ({})", fix.description, if fix.tested { "tested" } else { "not confirmed" })
+    match (fix.tested, fix.unknown) {
+        (true, _) => format!("{} (tested)", fix.description),
+        (false, false) => format!("{} (not confirmed)", fix.description),
+        (false, true) => fix.description.clone(),
+    }
 }
 
 /// Describes the worst run: its harm, and its faults unless the risk's moment names them.

@@ -35,9 +35,8 @@ fn print_flaw(page: &mut Page, flaw: &Risk, tone: ColorRole, form: Form) {
         page.paragraph(INDENT, &format!("{}{example}{control}", flaw.explanation));
     }
     if let Some(fix) = &flaw.fix {
-        let status = if fix.tested { "Tested by simulation" } else { "Not confirmed by a test" };
         let place = flaw.runbook.as_ref().map(ToString::to_string).or_else(|| flaw.location.clone());
-        page.title(ColorRole::Dim, INDENT, &format!("Fix: {}. {status}.", fix.description), place.as_deref());
+        page.title(ColorRole::Dim, INDENT, &format!("Fix: {}.{}", fix.description, fix.status()), place.as_deref());
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod control;
 pub(crate) mod cost;
 #[cfg(feature = "proptest")]
 pub(crate) mod excuse;
+pub(crate) mod fix;
 pub(crate) mod lengths;
 pub(crate) mod levels;
 mod merged;

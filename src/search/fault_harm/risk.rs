@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 use super::budget::Budget;
+use super::fix::FlawFix;
 use super::standing::StandingRisk;
 use super::titles::{MANAGED_EXPLANATION, flaw_title, residual_title, why_harm_is_unavoidable};
 use super::violations::{
@@ -79,18 +80,6 @@ pub struct Risk {
     /// must then be tested with randomly timed faults too.
     #[serde(skip)]
     pub(crate) needs_sampling: bool,
-}
-
-/// A change to the scenario that addresses the cause of a flaw.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
-pub struct FlawFix {
-    /// A human-readable description of the scenario change.
-    pub description: String,
-    /// The `--set` command-line arguments that apply the fix to the scenario. Empty if the fix was not tested.
-    pub set: Vec<String>,
-    /// Whether simulation confirmed the change: with it, injecting the same fault kind no longer causes the harm.
-    pub tested: bool,
 }
 
 /// An estimated probability per upgrade.
