@@ -49,10 +49,14 @@ pub enum ComparedMetric {
     Loss,
     /// The number of tasks that a run kills.
     KilledTasks,
+    /// The most pods that wait for a node at once.
+    PendingPods,
+    /// The most nodes above the cluster's normal size.
+    ExtraNodes,
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS: [ComparedMetric; 11] = [
+const RANKING_METRICS: [ComparedMetric; 13] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
     ComparedMetric::KilledTasks,
@@ -64,6 +68,8 @@ const RANKING_METRICS: [ComparedMetric; 11] = [
     ComparedMetric::ResidualChance,
     ComparedMetric::RollbackTime,
     ComparedMetric::Length,
+    ComparedMetric::PendingPods,
+    ComparedMetric::ExtraNodes,
 ];
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
 const REPORTED_ON_TIE: [ComparedMetric; 5] = [
@@ -83,6 +89,10 @@ const WORST_DOWNTIME_MARGIN: f64 = 10.0;
 const API_OUTAGE_MARGIN: f64 = 10.0;
 /// The margin for the downtime under faults, in seconds. An estimate of what one unlucky sample adds to it.
 const FAULT_DOWNTIME_MARGIN: f64 = 60.0;
+
+/// A duration counts as longer only beyond this share of the shorter one, and beyond so many seconds. Estimates of what
+/// no user would notice.
+pub(crate) const DURATION_MARGIN: (f64, f64) = (0.03, 30.0);
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -216,6 +226,8 @@ impl ComparedMetric {
             Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
             Self::Loss => Amount(|run| Some(to_nanos(run.expected_lost()).min(i64::MAX as u64))),
             Self::KilledTasks => Amount(|run| Some(to_nanos(run.disruption.killed_tasks as f64))),
+            Self::PendingPods => Amount(|run| Some(to_nanos(run.disruption.pending_pods as f64))),
+            Self::ExtraNodes => Amount(|run| Some(to_nanos(run.peak_extra_nodes as f64))),
             Self::Exposure => Amount(|run| Some(run.exposed)),
             Self::Length => Amount(|run| run.duration),
             Self::RollbackTime => Amount(|run| run.rollback.map(|way| way.nanos)),
@@ -240,7 +252,9 @@ impl ComparedMetric {
             ComparedMetric::Loss => by(|row| row.median(|run| to_nanos(run.expected_lost()))),
             ComparedMetric::KilledTasks => one.disruption.killed_tasks.cmp(&other.disruption.killed_tasks),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median),
-            ComparedMetric::Length => by(|row| row.seconds.median),
+            ComparedMetric::Length => by(|row| row.ranked_s),
+            ComparedMetric::PendingPods => one.disruption.pending_pods.cmp(&other.disruption.pending_pods),
+            ComparedMetric::ExtraNodes => one.peak_extra_nodes.cmp(&other.peak_extra_nodes),
             ComparedMetric::RollbackTime => match one.rollback.zip(other.rollback) {
                 Some((one, other)) => one.seconds.median.total_cmp(&other.seconds.median),
                 None => other.rollback.is_some().cmp(&one.rollback.is_some()),
@@ -327,6 +341,7 @@ pub(super) fn rank_variants(
     mark_shortfalls(rows, ComparedMetric::FaultDowntime, FAULT_DOWNTIME_MARGIN, |row| {
         Some(row.risk.as_ref()?.downtime_s)
     });
+    rank_durations(rows);
     rows.dyn_sort_by(|one, other| match deciding_rank_criterion(one, other) {
         Some(figure) => figure.compare_rows(one, other),
         None => break_tie(one, other),
@@ -358,7 +373,8 @@ fn break_tie(one: &VariantResult, other: &VariantResult) -> Ordering {
     let by_cost = one.extra_cost.unwrap_or_default().total_cmp(&other.extra_cost.unwrap_or_default());
     let by_timing = one.protected_by_timing.len().cmp(&other.protected_by_timing.len());
     let by_nodes = ComparedMetric::ExtraNodeHours.compare_rows(one, other);
-    by_timing.then(by_nodes).then(by_cost).then_with(|| one.name.cmp(&other.name))
+    let by_duration = one.seconds.median.total_cmp(&other.seconds.median);
+    by_timing.then(by_nodes).then(by_cost).then(by_duration).then_with(|| one.name.cmp(&other.name))
 }
 
 /// Compares `first`, which is the first of `rows`, with each of the others.
@@ -434,6 +450,27 @@ pub(super) fn is_clearly_worse(downtime: f64, least: f64) -> bool {
 
 fn exceeds(downtime: f64, least: f64, margin: f64) -> bool {
     downtime > least * CLEAR_FACTOR + margin
+}
+
+/// Whether a duration exceeds `least` by more than the [margin](DURATION_MARGIN), in seconds.
+pub(super) fn is_clearly_slower(seconds: f64, least: f64) -> bool {
+    let (share, floor) = DURATION_MARGIN;
+    seconds > least + floor.max(least * share)
+}
+
+/// Gives a variant the duration of the fastest that equals it in all earlier criteria, unless it is clearly slower.
+fn rank_durations(rows: &mut [VariantResult]) {
+    let earlier = RANKING_METRICS.into_iter().take_while(|metric| *metric != ComparedMetric::Length);
+    let ranked = |row: &VariantResult| {
+        let peers = rows.iter().filter(|other| earlier.clone().all(|metric| metric.compare_rows(row, other).is_eq()));
+        let own = row.seconds.median;
+        let least = peers.map(|peer| peer.seconds.median).fold(own, f64::min);
+        if is_clearly_slower(own, least) { own } else { least }
+    };
+    let durations = rows.iter().map(ranked).collect_vec();
+    for (row, seconds) in rows.iter_mut().zip(durations) {
+        row.ranked_s = seconds;
+    }
 }
 
 fn mark_own_gaps(rows: &mut [VariantResult]) {

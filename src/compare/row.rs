@@ -130,6 +130,9 @@ pub struct VariantResult {
     pub exposed_s: MetricSpread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
     pub seconds: MetricSpread,
+    /// The median duration, or that of a variant which is not clearly faster.
+    #[serde(skip)]
+    pub(super) ranked_s: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) estimated_s: Option<DurationRange>,
     /// The median of each count.

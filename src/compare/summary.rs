@@ -105,6 +105,7 @@ impl VariantRuns<'_> {
             risk: None,
             final_state: self.first_incomplete_state(stop)?,
             sweep: histograms(runs),
+            ranked_s: f64::INFINITY,
             pareto_optimal: false,
             mechanism: self.explanation_lines(refuted, &described),
             pools: described.outcome.upgrade.pools,

@@ -5,13 +5,13 @@ use serde::Serialize;
 use super::Variant;
 use super::row::VariantResult;
 use crate::base::Collect;
-use crate::compare::ranking::{is_clearly_longer, is_same_contender};
+use crate::compare::ranking::{is_clearly_longer, is_clearly_slower, is_same_contender};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::guesses::estimates::{End, Estimate};
 use crate::scenario::loading::load::Scenario;
 use crate::search::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, run_seed_with_detail};
 use crate::search::runs::cases::{Cases, MIN_CASES, none_if_unhealthy};
-use crate::search::runs::metrics::RunMetrics;
+use crate::search::runs::metrics::{RunMetrics, nanos_to_seconds};
 use crate::search::sensitivity::estimates;
 use crate::search::sensitivity::trial::Trial;
 use crate::sim::drivers::complete::OutcomeDetailLevel;
@@ -51,7 +51,12 @@ impl Upset {
 fn is_ahead(one: &RunMetrics, other: &RunMetrics) -> bool {
     let score = |run: &RunMetrics, rival: &RunMetrics| {
         let has_more_downtime = is_clearly_longer(run.downtime_s(), rival.downtime_s());
-        (!run.holds, !run.is_completed(), has_more_downtime, run.rollback.map(|way| way.nanos), run.duration)
+        let durations = run.duration.zip(rival.duration);
+        let is_slower =
+            durations.is_some_and(|(own, other)| is_clearly_slower(nanos_to_seconds(own), nanos_to_seconds(other)));
+        let way_back = run.rollback.map(|way| way.nanos);
+        let room = (run.disruption.pending_pods, run.peak_extra_nodes);
+        (!run.holds, !run.is_completed(), has_more_downtime, way_back, is_slower, room)
     };
     score(one, other) < score(other, one)
 }
@@ -140,9 +145,10 @@ fn recovers(
         }
     }
     let downtime = |side: usize| pairs.iter().map(|pair| pair[side].downtime_s()).sum::<f64>() / pairs.len() as f64;
+    let duration =
+        |side: usize| nanos_to_seconds(pairs.iter().filter_map(|pair| pair[side].duration).sum()) / pairs.len() as f64;
     let score = |side: usize| {
-        let duration: u64 = pairs.iter().filter_map(|pair| pair[side].duration).sum();
-        (is_clearly_longer(downtime(side), downtime(1 - side)), duration)
+        (is_clearly_longer(downtime(side), downtime(1 - side)), is_clearly_slower(duration(side), duration(1 - side)))
     };
     Ok(score(0) < score(1) && rivals.first_failure(0, runner)?.is_none())
 }

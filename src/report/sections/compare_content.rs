@@ -2,7 +2,7 @@
 
 use super::compare_columns::{self, Labels, MetricColumn};
 use super::scorecard::{self, Mark};
-use super::winner::{most_common_failure, signed_duration};
+use super::winner::{duration_margin, most_common_failure, signed_duration};
 use super::{caveats, compare_problems, compare_times, compare_warnings, pool_times, risk_text};
 use crate::base::Collect;
 use crate::base::words::{counted, format_count, format_duration, mentions};
@@ -352,12 +352,14 @@ impl MetricTable {
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
-         then completed upgrades, then lost requests, then time at risk, then API outage, {}{}then duration. Allowed harm counts only \
-         if it is clearly greater.",
+         then completed upgrades, then lost requests, then time at risk, then API outage, {}{}then duration, \
+         then Pending pods, then extra nodes. Allowed harm counts only if it is clearly greater, and a duration only \
+         if it differs by {}.",
         counted(comparison.seeds, "seed"),
         comparison.model_version,
         comparison.failure_rate.map_or("", |_| "then downtime under faults and the chances of harm under one fault, "),
-        if comparison.rows.iter().any(|row| row.rollback.is_some()) { "then the time back, " } else { "" }
+        if comparison.rows.iter().any(|row| row.rollback.is_some()) { "then the time back, " } else { "" },
+        duration_margin()
     )
 }
 

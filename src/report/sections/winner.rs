@@ -3,10 +3,10 @@
 use crate::base::Collect;
 use crate::base::words::{abbreviated_list, counted, format_count, listed};
 use crate::compare::ranking::ComparedMetric::{
-    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, KilledTasks, Length, Loss, Refuted,
-    ResidualChance, RollbackTime,
+    ApiOutage, Completed, Exposure, ExtraNodeHours, ExtraNodes, FaultDowntime, FlawChance, KilledTasks, Length, Loss,
+    PendingPods, Refuted, ResidualChance, RollbackTime,
 };
-use crate::compare::ranking::{ComparedMetric, Difference, NoWinner, Tie, has_other_risks};
+use crate::compare::ranking::{ComparedMetric, DURATION_MARGIN, Difference, NoWinner, Tie, has_other_risks};
 use crate::compare::risk::VariantRisk;
 use crate::compare::row::VariantResult;
 use crate::compare::{Comparison, PairedComparison};
@@ -359,6 +359,9 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
         Loss | Exposure if row.shortfalls.contains(&lead.figure) => describe_shortfall(row, lead.figure),
         KilledTasks | Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
+        PendingPods | ExtraNodes => {
+            describe_significant(row, lead).map(|more| format!("takes about as long, but {more}"))
+        }
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
@@ -393,7 +396,8 @@ fn describe_shortfall(row: &VariantResult, metric: ComparedMetric) -> Option<Str
         FaultDowntime => {
             format!("has far more downtime under faults, {} in all", short_duration(row.risk.as_ref()?.downtime_s))
         }
-        Refuted | Completed | KilledTasks | Length | ExtraNodeHours | RollbackTime | FlawChance | ResidualChance => {
+        Refuted | Completed | KilledTasks | Length | ExtraNodeHours | RollbackTime | FlawChance | ResidualChance
+        | PendingPods | ExtraNodes => {
             return None;
         }
     })
@@ -452,10 +456,18 @@ fn safer_quorum_note(comparison: &Comparison, first: &VariantResult) -> Option<S
 fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> Option<String> {
     let row = comparison.rows.iter().rfind(|row| row.name == tie.name)?;
     let reason = tie.ranked_by.as_ref().map(|lead| describe_insignificant(row, lead));
-    let reason = reason.as_deref().unwrap_or("all ranking criteria are equal");
+    let reason = reason.unwrap_or_else(|| match tie.differs.iter().any(|it| it.figure == Length) {
+        true => format!("a duration wins only by {}", duration_margin()),
+        false => "all ranking criteria are equal".to_owned(),
+    });
     let differs = tie.differs.iter().filter_map(|it| describe_significant(row, it)).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" {} {}.", row.title, listed(&differs)) };
     Some(format!("{} is tied with it: {reason}.{differs}", row.title))
+}
+
+pub(super) fn duration_margin() -> String {
+    let (share, seconds) = DURATION_MARGIN;
+    format!("more than {:.0}% and {seconds} s", share * 100.0)
 }
 
 /// What the variant's losses consist of.
@@ -480,6 +492,8 @@ fn describe_insignificant(row: &VariantResult, difference: &Difference) -> Strin
         FaultDowntime => "downtime under faults",
         Loss => return format!("their lost {} do not differ significantly", lost_things(row)),
         KilledTasks => return "their killed tasks do not differ significantly".to_owned(),
+        PendingPods => return "their Pending pods do not differ significantly".to_owned(),
+        ExtraNodes => return "their extra nodes do not differ significantly".to_owned(),
         Exposure => "time at risk",
         Length => "duration",
         RollbackTime => "time back",
@@ -504,6 +518,8 @@ fn describe_significant(row: &VariantResult, difference: &Difference) -> Option<
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
         Loss => format!("loses {} {} {}", range([least, most].map(expected)), word("more", "fewer"), lost_things(row)),
         KilledTasks => format!("kills {}", counted(row.disruption.killed_tasks, "task")),
+        PendingPods => format!("leaves {} Pending", counted(row.disruption.pending_pods, "pod")),
+        ExtraNodes => format!("needs {}", counted(row.peak_extra_nodes, "extra node")),
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
         RollbackTime => format!("is back {times} {}", word("later", "sooner")),

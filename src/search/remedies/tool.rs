@@ -78,9 +78,10 @@ impl ToolAdjustment {
             ToolAdjustment::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
             }
-            ToolAdjustment::StopOnDrainError => {
-                ("keeps a node running if its drain has failed", "the upgrade stops then, and must be started again")
-            }
+            ToolAdjustment::StopOnDrainError => (
+                "keeps a node running after a failed drain, as `kops rolling-update cluster` does",
+                "the upgrade then stops",
+            ),
             ToolAdjustment::PostDrainDelay => {
                 ("gives load balancers time to deregister a drained node before it stops", slower)
             }
