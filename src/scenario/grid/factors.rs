@@ -5,6 +5,7 @@ use crate::base::Collect;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, Sources, code};
 use crate::scenario::commands::runbook::RunbookFile;
 use crate::scenario::grid::variant::{VARIANT_TABLE_KEY, VariantOverride, VariantTable};
+use crate::strategy::entry::descriptor::Descriptor;
 use crate::strategy::runbook::RUNBOOK_STRATEGY;
 
 /// The scenario key that names the upgrade strategy. Passing it to `--vary` is the same as `--strategies`.
@@ -21,7 +22,7 @@ pub(super) struct ComparisonAxisValue {
     value: String,
     pub(super) name: String,
     pub(super) label: String,
-    pub(super) title: String,
+    title: String,
     pub(super) strategy: Option<String>,
     pub(super) changes: Vec<VariantOverride>,
 }
@@ -33,6 +34,13 @@ impl ComparisonAxis {
 }
 
 impl ComparisonAxisValue {
+    /// The title in a variant whose strategy is `tool`.
+    pub(super) fn title_for(&self, tool: Option<&Descriptor>) -> String {
+        let varied = self.name.split_once('=').filter(|(_, value)| *value == self.value);
+        let no_limit = varied.zip(tool).and_then(|((path, value), tool)| title::of_no_limit(path, value, tool));
+        no_limit.unwrap_or_else(|| self.title.clone())
+    }
+
     fn named(name: &str, strategy: Option<String>, changes: Vec<VariantOverride>) -> Self {
         let name = name.to_owned();
         Self { value: name.clone(), label: name.clone(), title: name.clone(), name, strategy, changes }

@@ -19,6 +19,7 @@ use crate::config::{
 };
 use crate::scenario::defaults::{cloud, infrastructure};
 use crate::scenario::loading::{added_workloads, ineffective};
+use crate::strategy::entry::descriptor::Descriptor;
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
 pub(crate) const MAX_VARIANTS: usize = 256;
@@ -229,10 +230,11 @@ fn build_unvalidated_variant(
         .map(|(key, value)| format!("strategy.{}={}", key.name, printed_value(value)));
     let others = changes().map(|change| change.text.clone()).filter(|text| !text.starts_with("strategy"));
     let join = |part: fn(&ComparisonAxisValue) -> &str| chosen.iter().map(|level| part(level)).collect_vec().join(", ");
+    let tool = cloud::strategy_name(&root).and_then(Descriptor::find);
     let cell = Cell {
         name: join(|level| &level.name),
         label: join(|level| &level.label),
-        title: join(|level| &level.title),
+        title: chosen.iter().map(|level| level.title_for(tool)).collect_vec().join(", "),
         levels: value_indices,
         settings: of_strategy.chain(others).collect_vec(),
         ignored,

@@ -1,7 +1,9 @@
 //! Words for the value of a varied key, such as `5 control-plane nodes` for `cluster.control_plane.replicas=5`.
 
-use crate::base::Collect;
 use crate::base::words::counted;
+use crate::base::{Collect, Span};
+use crate::config::quantity;
+use crate::strategy::entry::descriptor::{Descriptor, Role};
 
 /// The keys whose value is a count, with what they count. `*` stands for the name of a workload.
 const COUNTS: [(&str, &str); 6] = [
@@ -19,6 +21,14 @@ const IMPLIED: [&str; 5] = ["cluster", "strategy", "objective", "limits", "repli
 /// The keys that Kubernetes spells differently.
 const TERMS: [(&str, &str); 4] =
     [("pre_stop", "preStop"), ("pdb", "PDB"), ("hpa", "HPA"), ("on_sigterm", "on SIGTERM")];
+
+/// The title of a setting of `tool` whose value of zero turns a limit off, and would read as the opposite.
+pub(super) fn of_no_limit(path: &str, value: &str, tool: &Descriptor) -> Option<String> {
+    let (table, key) = path.rsplit_once('.')?;
+    let has = |role| table.ends_with("strategy") && tool.roles.contains(&(role, key));
+    let is_zero = quantity::span(value.trim_matches(['"', '\''])).is_ok_and(Span::is_zero);
+    (is_zero && (has(Role::DrainTimeout) || has(Role::AllWorkers))).then(|| of_value(path, "unlimited"))
+}
 
 pub(super) fn of_value(path: &str, value: &str) -> String {
     let value = value.trim_matches(['"', '\'']);
