@@ -5,8 +5,8 @@ use super::entry::StrategyEntry;
 use super::entry::descriptor::{Descriptor, Platform, Role};
 use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_cluster, second_pool};
 use super::providers::{
-    aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
-    karpenter_drift, karpenter_expiration,
+    aks, aks_auto_upgrade, asg_refresh, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green,
+    gke_surge, karpenter_drift, karpenter_expiration,
 };
 use super::runbook;
 use super::self_hosted::{
@@ -49,6 +49,7 @@ const DESCRIPTORS: &[&Descriptor] = &[
     &eks_managed::MINIMAL,
     &eks_auto::DESCRIPTOR,
     &eksctl::DESCRIPTOR,
+    &asg_refresh::DESCRIPTOR,
     &aks::ROLLING,
     &aks::BLUE_GREEN,
     &aks_auto_upgrade::DESCRIPTOR,

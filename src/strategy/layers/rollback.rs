@@ -118,6 +118,13 @@ pub(in crate::strategy) static EKSCTL: RollbackNote = RollbackNote {
     source: "eksctl pkg/drain/nodegroup.go",
 };
 
+pub(in crate::strategy) static INSTANCE_REFRESH: RollbackNote = RollbackNote {
+    rule: None,
+    text: "A refresh can be rolled back while it runs, if it has a desired configuration and the group names a fixed \
+           version of its launch template. Old instances are not kept. Otherwise, start a second refresh.",
+    source: "Amazon EC2 Auto Scaling API reference, RefreshPreferences: AutoRollback",
+};
+
 pub(in crate::strategy) static EKS_AUTO: RollbackNote = RollbackNote {
     rule: Some(RollbackRule { stop: Stop::AfterNodes, budgets: Budgets::AsInUpgrade }),
     text: "Within 7 days, EKS can return the cluster to the previous minor version: first the Auto Mode nodes, \

@@ -47,6 +47,8 @@ pub(super) struct NodeGroupUpgrade {
     running_node_upgrades: Vec<NodeUpgrade>,
     /// When the upgrade of this group's first node started.
     start_time: Option<Time>,
+    /// When that of the latest one did.
+    latest_start: Time,
     /// The zone of the node whose upgrade started last.
     zone: Option<ZoneId>,
     /// When the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's start.
@@ -117,6 +119,7 @@ impl NodeGroupUpgrade {
             partly_upgraded: Vec::new(),
             running_node_upgrades: Vec::new(),
             start_time: None,
+            latest_start: Time::ZERO,
             zone: None,
             waiting_since: Time::ZERO,
             surge_nodes: Vec::new(),
@@ -376,7 +379,8 @@ impl NodeGroupUpgrade {
             && self.running_node_upgrades.is_empty()
             && !soak.is_zero()
         {
-            return Some(Paused(turn.now() + soak));
+            let since = if self.options.soaks_from_start { self.latest_start } else { turn.now() };
+            return Some(Paused(since + soak));
         }
         let startable_count = if is_maintenance_window_open { self.startable_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
@@ -395,6 +399,7 @@ impl NodeGroupUpgrade {
             self.running_node_upgrades.push(upgrade);
             self.zone = Some(turn.seen.instance(node).zone);
             self.start_time.get_or_insert(turn.now());
+            self.latest_start = turn.now();
         }
         (self.running_node_upgrades.len() > running_count).then_some(Rolling)
     }

@@ -31,6 +31,8 @@ pub struct ToolOptions {
     pub(super) zone_by_zone: bool,
     /// Whether each zone rolls by itself, with its share of a [`Concurrency::Surge`](super::Concurrency::Surge).
     pub(super) divides_among_zones: bool,
+    /// Whether the soak of a batch counts from its start rather than from its end.
+    pub(super) soaks_from_start: bool,
     /// How `FinalStep::RetireOld` first removes the pods that are still on the old nodes.
     pub(super) final_drain: Option<Drain>,
     /// Whether a node gets no replacement if its pods fit on other nodes.
@@ -49,6 +51,7 @@ impl ToolOptions {
         runs_kubeadm: false,
         zone_by_zone: false,
         divides_among_zones: false,
+        soaks_from_start: false,
         final_drain: None,
         uses_spare_room: false,
         lock_origin: Time::ZERO,

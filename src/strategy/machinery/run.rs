@@ -207,6 +207,11 @@ impl PlanExecutor {
         self.with_options(|options| options.divides_among_zones = true)
     }
 
+    /// Counts the soak of each batch from its start.
+    pub(in crate::strategy) fn soaking_from_start(self) -> Self {
+        self.with_options(|options| options.soaks_from_start = true)
+    }
+
     /// Makes `FinalStep::RetireOld` first drain all old nodes that still have pods, at the same time.
     pub(in crate::strategy) fn with_final_drain(self, drain: Drain) -> Self {
         self.with_options(|options| options.final_drain = Some(drain))

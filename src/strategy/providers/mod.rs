@@ -2,6 +2,7 @@
 
 pub(crate) mod aks;
 pub(super) mod aks_auto_upgrade;
+pub(super) mod asg_refresh;
 pub(super) mod eks_auto;
 pub(super) mod eks_managed;
 pub(super) mod eksctl;
