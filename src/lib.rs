@@ -164,8 +164,9 @@ pub use sim::MODEL_VERSION;
 
 /// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and other results, and of errors.
 pub mod results {
+    pub use crate::advise::bisection::{Interval, RangeLimit};
     pub use crate::advise::faults::SingleFaultResults;
-    pub use crate::advise::ranges::{Interval, RangeLimit, SettingRange};
+    pub use crate::advise::ranges::SettingRange;
     pub use crate::advise::result::{AdvisedChange, Fix, RemainingProblem};
     #[cfg(feature = "proptest")]
     pub use crate::api::check::{FailingCase, PropertyTestError};

@@ -4,6 +4,7 @@
 //! must not cause another violation. The fixes make a [`Proposal`], whose [`Verification`] gives the verdict. If no
 //! change removes a problem, the result says why. `patch` turns the advice into a patch of the imported manifests.
 
+pub(crate) mod bisection;
 #[cfg(feature = "cli")]
 pub(crate) mod clash;
 pub(crate) mod faults;
@@ -24,6 +25,9 @@ use crate::search::survey::{Request, Survey};
 use proposal::{Proposal, Proposer};
 use result::Advice;
 use verification::Verification;
+
+/// The events for testing the changes of a command without `--seeds`. An estimate of a few seconds of CPU time.
+pub(crate) const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
 
 /// The options for `advise`, which searches for changes that make an upgrade safe.
 #[derive(Clone, Debug)]

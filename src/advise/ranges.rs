@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::bisection::{self, Interval, REJECTED, RangeLimit, Sample, Setting};
 use super::result::Advice;
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::scenario::guesses::row::Guess;
@@ -23,8 +24,6 @@ use crate::sim::result::outcome::{LIMIT, Verdict};
 const BUDGET: u64 = 40_000_000;
 /// The part of that budget for confirming values that are not at an end of a range. An estimate.
 const INNER_BUDGET: u64 = 8_000_000;
-/// The `cause` of a value that the upgrade tool refuses or ignores.
-const REJECTED: &str = "setting";
 
 /// The values of one setting with which the scenario holds, if all other settings are as advised.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -46,58 +45,6 @@ pub struct SettingRange {
     pub unconfirmed: u32,
 }
 
-/// Consecutive values that hold. Both ends have passed all runs of a default `rollproof run`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Interval {
-    /// The lowest value, in nodes.
-    pub min: u32,
-    /// The highest value, in nodes.
-    pub max: u32,
-    /// What fails below `min`. Null if no lower value exists.
-    pub below: Option<RangeLimit>,
-    /// What fails above `max`. Null if no higher value was simulated.
-    pub above: Option<RangeLimit>,
-}
-
-/// A value that does not hold, with its worst problem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct RangeLimit {
-    /// The value, in nodes.
-    pub value: u32,
-    /// The id of a rule, such as `too-slow`. It is `setting` if the upgrade tool refuses or ignores the value, and
-    /// `limit` if a simulation limit is reached.
-    pub cause: &'static str,
-    /// What happens. The wording may change between releases.
-    pub problem: String,
-}
-
-/// Consecutive values that share one screening, which is a run on the first seed.
-struct Sample {
-    min: u32,
-    max: u32,
-    /// The digest of the run. Empty for a rejected value.
-    digest: String,
-    failure: Option<RangeLimit>,
-    is_confirmed: bool,
-}
-
-/// The next value to confirm, and whether it is at an end of an interval.
-fn next_to_confirm(samples: &[Sample]) -> Option<(usize, bool)> {
-    let holds = |index: usize| samples.get(index).is_some_and(|sample| sample.failure.is_none());
-    let mut unconfirmed = (0..samples.len()).filter(|index| holds(*index) && !samples[*index].is_confirmed);
-    let end = unconfirmed.clone().find(|index| *index == 0 || !holds(index - 1) || !holds(index + 1));
-    end.map(|index| (index, true)).or_else(|| Some((unconfirmed.next()?, false)))
-}
-
-impl RangeLimit {
-    /// Whether the limit only says that the upgrade tool needs a value above 0.
-    pub(crate) fn is_trivial(&self) -> bool {
-        self.value == 0 && self.cause == REJECTED
-    }
-}
-
 impl SettingRange {
     fn nearest(&self, value: u32) -> Option<u32> {
         let candidates = self.holds.iter().map(|interval| value.clamp(interval.min, interval.max));
@@ -105,28 +52,11 @@ impl SettingRange {
     }
 
     fn new(pace: &Pace, samples: &[Sample]) -> SettingRange {
-        let mut holds: Vec<Interval> = Vec::new();
-        let mut fails: Vec<RangeLimit> = Vec::new();
-        let mut below: Option<RangeLimit> = None;
-        for sample in samples {
-            let open = holds.last_mut().filter(|interval| interval.above.is_none());
-            match (&sample.failure, open) {
-                (None, Some(interval)) => interval.max = sample.max,
-                (None, None) => {
-                    holds.push(Interval { min: sample.min, max: sample.max, below: below.take(), above: None });
-                }
-                (Some(failure), open) => {
-                    if let Some(interval) = open {
-                        interval.above = Some(failure.clone());
-                    }
-                    if below.as_ref().is_none_or(|last| last.cause != failure.cause) {
-                        fails.push(failure.clone());
-                    }
-                    below = Some(failure.clone());
-                }
-            }
-        }
-        let confirmed: u32 = samples.iter().filter(|it| it.is_confirmed).map(|it| it.max - it.min + 1).sum();
+        let holds = bisection::intervals(samples);
+        let causes = samples.chunk_by(|one, other| cause_of(one) == cause_of(other));
+        let fails = causes.filter_map(|alike| alike[0].failure.clone()).collect_vec();
+        let confirmed = samples.iter().filter(|it| it.is_confirmed && it.holds());
+        let confirmed: u32 = confirmed.map(|it| it.max - it.min + 1).sum();
         let unconfirmed = holds.iter().map(|it| it.max - it.min + 1).sum::<u32>() - confirmed;
         let saturates_at = samples.last().filter(|it| it.min < it.max && !it.digest.is_empty()).map(|it| it.min);
         let value = pace.stated.to_string();
@@ -134,9 +64,58 @@ impl SettingRange {
     }
 }
 
+fn cause_of(sample: &Sample) -> Option<&'static str> {
+    sample.failure.as_ref().map(|failure| failure.cause)
+}
+
+/// The values of one pace, with all other settings as advised.
+struct PaceValues<'a, 'p, 'w> {
+    search: &'a FixSearch<'p, 'w>,
+    setup: &'a Setup<'a>,
+    pace: &'a Pace,
+    /// A value that has been confirmed already.
+    known: Option<u32>,
+}
+
+impl PaceValues<'_, '_, '_> {
+    /// Confirms the ends of each interval, and then other values while `inner_runs` last.
+    fn confirm_all(&mut self, samples: &mut Vec<Sample>, inner_runs: &mut u64) -> Result<(), SearchFailure> {
+        loop {
+            bisection::settle(samples, self)?;
+            let inner = samples.iter_mut().find(|sample| !sample.is_confirmed);
+            let left = inner_runs.checked_sub(self.search.trial_runner.runs_per_search());
+            let Some((sample, left)) = inner.zip(left) else { return Ok(()) };
+            *inner_runs = left;
+            if !self.confirm(sample)? {
+                return Ok(());
+            }
+        }
+    }
+}
+
+impl Setting for PaceValues<'_, '_, '_> {
+    fn screen(&mut self, value: u32) -> Result<Option<Sample>, SearchFailure> {
+        self.search.sample_at(self.setup, self.pace, value)
+    }
+
+    fn confirm(&mut self, sample: &mut Sample) -> Result<bool, SearchFailure> {
+        if self.search.is_out_of_time() {
+            return Ok(false);
+        }
+        for value in [sample.min, sample.max].into_iter().filter(|value| Some(*value) != self.known) {
+            if sample.holds() {
+                let results = self.search.confirm(&self.setup.with(self.pace.change(value)))?;
+                sample.failure = self.search.worst_problem(value, &results);
+            }
+        }
+        sample.is_confirmed = true;
+        Ok(true)
+    }
+}
+
 impl Scenario {
     /// Whether a window or a quota bounds the number of nodes at a time.
-    pub(super) fn limits_pace(&self) -> bool {
+    pub(crate) fn limits_pace(&self) -> bool {
         self.criteria.max_duration.is_some() || self.spec.quota.is_some()
     }
 }
@@ -177,7 +156,7 @@ impl FixSearch<'_, '_> {
             let mut samples = self.sample(&setup, pace, self.pace.runs_left() / shares as u64)?;
             let known =
                 (advice.passes_its_runs() && pace.stated == IntOrPercent::Int(pace.value)).then_some(pace.value);
-            self.confirm_samples(&setup, pace, known, &mut samples, &mut inner_runs)?;
+            PaceValues { search: self, setup: &setup, pace, known }.confirm_all(&mut samples, &mut inner_runs)?;
             if samples.last().is_none_or(|last| last.max < pace.nodes) || self.is_out_of_time() {
                 advice.unsearched.push(pace.path());
                 continue;
@@ -263,32 +242,8 @@ impl FixSearch<'_, '_> {
             Screening::Ran(results) => (results.digest.clone(), self.worst_problem(value, &results)),
             Screening::Rejected(problem) => (String::new(), Some(RangeLimit { value, cause: REJECTED, problem })),
         };
-        Ok(Some(Sample { min: value, max: value, digest, failure, is_confirmed: false }))
-    }
-
-    /// Confirms the ends of each interval, and then other values while `inner_runs` last. `known` has been confirmed.
-    fn confirm_samples(
-        &self,
-        setup: &Setup<'_>,
-        pace: &Pace,
-        known: Option<u32>,
-        samples: &mut [Sample],
-        inner_runs: &mut u64,
-    ) -> Result<(), SearchFailure> {
-        while let Some((index, is_end)) = next_to_confirm(samples).filter(|_| !self.is_out_of_time()) {
-            if !is_end {
-                let Some(left) = inner_runs.checked_sub(self.trial_runner.runs_per_search()) else { break };
-                *inner_runs = left;
-            }
-            let sample = &mut samples[index];
-            for value in [sample.min, sample.max].into_iter().filter(|value| Some(*value) != known) {
-                if sample.failure.is_none() {
-                    sample.failure = self.worst_problem(value, &self.confirm(&setup.with(pace.change(value)))?);
-                }
-            }
-            sample.is_confirmed = sample.failure.is_none();
-        }
-        Ok(())
+        let is_final = failure.is_some();
+        Ok(Some(Sample { digest, ..Sample::new(value, failure, is_final) }))
     }
 
     /// The worst problem of a value's runs. `None` if they hold.

@@ -35,10 +35,6 @@ use crate::cli::storage::folder::write_folder_atomically;
 use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 use crate::config::encoding::decode;
 
-/// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
-/// time.
-const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
-
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let source = ScenarioSource::resolve(&options.input, terminal)?;
     #[cfg(feature = "playground")]
@@ -63,7 +59,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     advise_options.ranges = options.time_budget.is_none() || manifests.is_none();
     match options.seeds {
         Some(seeds) => advise_options.seeds = seeds,
-        None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
+        None => advise_options.events = Some(advise::DEFAULT_EVENT_BUDGET),
     }
     let writes_patch = options.patch.is_some();
     let adviser = Adviser { scenario: &scenario, manifests, input: &options.input, writes_patch };

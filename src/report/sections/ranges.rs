@@ -1,7 +1,8 @@
 //! The values of the surge and the parallel drains that hold, and what limits them.
 
 use super::finding_list::INDENT;
-use crate::advise::ranges::{Interval, RangeLimit, SettingRange};
+use crate::advise::bisection::{Interval, RangeLimit};
+use crate::advise::ranges::SettingRange;
 use crate::advise::result::Advice;
 use crate::base::Collect;
 use crate::base::words::{abbreviated_list, counted, listed};
