@@ -173,6 +173,7 @@ pub mod results {
     pub use crate::api::session::SessionReply;
     pub use crate::api::verification::VerificationMethod;
     pub use crate::compare::PairedComparison;
+    pub use crate::compare::break_even::{BreakEven, BreakEvenShape};
     pub use crate::compare::differences::{DifferenceKind, SettingDifference};
     pub use crate::compare::ranking::{ComparedMetric, Difference, NoWinner, Tie};
     pub use crate::compare::risk::VariantRisk;
@@ -187,6 +188,7 @@ pub mod results {
     pub use crate::scenario::caveats::accepted::Severity;
     pub use crate::scenario::caveats::gaps::Gap;
     pub use crate::scenario::grid::Factor;
+    pub use crate::scenario::grid::range::RangeUnit;
     pub use crate::scenario::loading::problems::Warnings;
     pub use crate::scenario::workload::objects::ObjectName;
     pub use crate::search::decision::baseline::AcceptedResult;

@@ -10,6 +10,7 @@ use crate::observe::own::condition::Invariant;
 use crate::prove::explore::screening::FaultScreening;
 use crate::prove::proof::search::prove_screened;
 use crate::scenario::grid::Grid;
+use crate::scenario::grid::range::KeyRange;
 use crate::scenario::loading::load;
 use crate::scenario::loading::load::Scenario;
 use crate::search::decision::{self, Terms, Waive};
@@ -233,18 +234,22 @@ impl Scenario {
     /// ```
     ///
     /// # Errors
-    /// Fails if there are no variants, if `options` is invalid, if an invariant of this scenario selects nothing in a
+    /// Fails if there are no variants, if `options` is invalid or has both advice and a range, if an invariant of this scenario selects nothing in a
     /// variant, or if a run could not be completed.
     pub fn compare_with(&self, variants: &[Variant], options: &CompareOptions) -> Result<Comparison, SearchError> {
         let mut variants = variants.to_vec();
-        for Variant { name, plan } in &mut variants {
+        for Variant { name, plan, .. } in &mut variants {
             if let Err(error) = plan.inherit_invariants(self) {
                 let message = format!("variant `{name}` cannot check the invariants of `{}`\n{error}", self.name);
                 return Err(SearchError::InvalidArguments(message));
             }
         }
-        let setup =
-            ComparisonSetup { seeds: Some(options.seeds), confidence: options.confidence, risk: None, waive: None };
+        let range = options.range.as_ref().map(|(path, values)| parse_range(path, values)).transpose()?;
+        if let Some(range) = &range {
+            variants = at_both_ends(&variants, range)?;
+        }
+        let plain = ComparisonSetup::new(Some(options.seeds), options.confidence, None);
+        let setup = ComparisonSetup { range: range.as_ref(), advise: options.advise.as_ref(), ..plain };
         with_default_exec(|exec| self.rank(&variants, &Grid::default(), setup, exec))
     }
 
@@ -261,11 +266,49 @@ impl Scenario {
                 "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
             return Err(SearchError::InvalidArguments(message.to_owned()));
         }
+        if setup.range.is_some() && setup.advise.is_some() {
+            let message = "error: a range cannot be searched with advised changes, which differ for each value\n  \
+                           help: compare with the advice first, and then search the range of the winner's scenario";
+            return Err(SearchError::InvalidArguments(message.to_owned()));
+        }
+        setup.advise.map_or(Ok(()), |options| check_kept_in_any(variants, options))?;
         let comparison = compare_seeds(self, variants, grid, setup, exec_options)?;
         for row in &comparison.rows {
             self.record_reach(&row.invariants);
         }
         Ok(comparison)
+    }
+}
+
+fn parse_range(path: &str, values: &str) -> Result<KeyRange, SearchError> {
+    let invalid = || SearchError::InvalidArguments(format!("`{values}` is not a valid range: {}", KeyRange::HELP));
+    KeyRange::parse(path, values).ok_or_else(invalid)
+}
+
+fn at_both_ends(variants: &[Variant], range: &KeyRange) -> Result<Vec<Variant>, SearchError> {
+    let mut ends = Vec::new();
+    for variant in variants {
+        for assignment in range.ends.map(|end| range.assignment(end)) {
+            let name = format!("{}, {assignment}", variant.name);
+            let plan = variant.plan.with_settings(&[assignment]);
+            let plan = plan.map_err(|error| SearchError::InvalidArguments(format!("variant `{name}`\n{error}")))?;
+            ends.push(Variant::new(&name, plan));
+        }
+    }
+    Ok(ends)
+}
+
+/// A key to keep may be one that only some variants have, such as a setting of their strategy.
+fn check_kept_in_any(variants: &[Variant], options: &AdviseOptions) -> Result<(), SearchError> {
+    let unknown_in_all = |path: &String| {
+        let options = AdviseOptions { keep: vec![path.clone()], ..AdviseOptions::default() };
+        let messages = variants.iter().map(|variant| options.unknown(&variant.plan).pop());
+        messages.collect::<Option<Vec<_>>>()?.pop()
+    };
+    let unknown: Vec<String> = options.keep.iter().filter_map(unknown_in_all).collect();
+    match unknown.is_empty() {
+        true => Ok(()),
+        false => Err(SearchError::InvalidArguments(unknown.join("\n"))),
     }
 }
 

@@ -93,11 +93,14 @@ impl AdviseOptions {
 pub struct CompareOptions {
     pub(super) seeds: u64,
     pub(super) confidence: f64,
+    pub(super) advise: Option<AdviseOptions>,
+    /// The path and the values.
+    pub(super) range: Option<(String, String)>,
 }
 
 impl Default for CompareOptions {
     fn default() -> CompareOptions {
-        CompareOptions { seeds: 200, confidence: 0.95 }
+        CompareOptions { seeds: 200, confidence: 0.95, advise: None, range: None }
     }
 }
 
@@ -111,6 +114,19 @@ impl CompareOptions {
     #[must_use]
     pub fn confidence(self, confidence: f64) -> CompareOptions {
         CompareOptions { confidence, ..self }
+    }
+    /// Gives each variant the changes that [`Scenario::advise`](crate::Scenario::advise) finds for it, before the
+    /// ranking. A key in which a variant differs from the compared scenario is never changed.
+    #[must_use]
+    pub fn advise(self, options: AdviseOptions) -> CompareOptions {
+        CompareOptions { advise: Some(options), ..self }
+    }
+    /// Finds where the verdict of each variant changes with the scenario key `path`. `values` are two counts,
+    /// percentages or durations, such as `1..8` or `0s..5m`. The result is in
+    /// [`Comparison::break_even`](crate::Comparison::break_even), and the ranking has each variant at both ends.
+    #[must_use]
+    pub fn range(self, path: &str, values: &str) -> CompareOptions {
+        CompareOptions { range: Some((path.to_owned(), values.to_owned())), ..self }
     }
 }
 

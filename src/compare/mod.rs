@@ -1,6 +1,7 @@
 //! Compares variants of a scenario on the same seeds, so that all of them see the same random events, and ranks them.
 
 mod allowed;
+pub(crate) mod break_even;
 pub(crate) mod differences;
 mod downtime;
 mod duration;
@@ -13,16 +14,21 @@ mod seeds;
 mod start_up;
 mod summary;
 mod surveys;
+mod tuning;
 mod upsets;
 
 use serde::Serialize;
 
+use self::break_even::{BreakEven, End};
 use self::differences::SettingDifference;
 use self::risk::RiskOptions;
 use self::row::VariantResult;
 use self::summary::VariantRuns;
 use self::surveys::{Surveyed, VariantSurvey};
+use crate::advise::AdviseOptions;
+use crate::advise::result::AdvisedChange;
 use crate::base::{Collect, VecSet, Version};
+use crate::scenario::grid::range::KeyRange;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::upgrade::rollback::RollbackSpec;
@@ -52,12 +58,16 @@ pub struct Variant {
     pub name: String,
     /// The variant's scenario.
     pub(crate) plan: Scenario,
+    /// The advised changes that `plan` has.
+    changes: Vec<AdvisedChange>,
+    /// Those changes in words.
+    takes: String,
 }
 
 impl Variant {
     /// Gives a scenario the name of its row in a comparison.
     pub fn new(name: &str, scenario: Scenario) -> Variant {
-        Variant { name: name.to_owned(), plan: scenario }
+        Variant { name: name.to_owned(), plan: scenario, changes: Vec::new(), takes: String::new() }
     }
 
     /// Names the variant in the message of a run that broke.
@@ -110,6 +120,13 @@ pub struct Comparison {
     pub lead: Option<Difference>,
     /// The settings that differ between the variants, with their values. Empty if the variants were listed one by one.
     pub factors: Vec<Factor>,
+    /// For a range of values, where the verdict changes: one entry for each combination of the other factors. `rows`
+    /// has the ends of the range.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub break_even: Vec<BreakEven>,
+    /// Whether each variant got its advised changes first.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub advised: bool,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
     /// The component failure rate from which each variant's chance of harm is computed. `None` unless the variants were
@@ -252,6 +269,17 @@ pub struct ComparisonSetup<'a> {
     pub risk: Option<&'a RiskOptions>,
     /// Given if a gate is to judge each variant.
     pub waive: Option<Waive<'a>>,
+    /// Given if the variants come in pairs, with the two ends of this range.
+    pub(crate) range: Option<&'a KeyRange>,
+    /// Given if each variant first gets its advised changes.
+    pub(crate) advise: Option<&'a AdviseOptions>,
+}
+
+impl<'a> ComparisonSetup<'a> {
+    /// A comparison of the variants as they are.
+    pub const fn new(seeds: Option<u64>, confidence: f64, risk: Option<&'a RiskOptions>) -> ComparisonSetup<'a> {
+        ComparisonSetup { seeds, confidence, risk, waive: None, range: None, advise: None }
+    }
 }
 
 /// Simulates every variant on the same seeds, and ranks the variants. Runs that [`ExecOptions::journal`] has stored
@@ -261,39 +289,53 @@ pub fn compare_seeds(
     base: &Scenario,
     variants: &[Variant],
     grid: &Grid,
-    ComparisonSetup { seeds, confidence, risk, waive }: ComparisonSetup<'_>,
+    setup: ComparisonSetup<'_>,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
+    let tuned = setup.advise.map(|options| tuning::tune(base, variants, options, exec)).transpose()?;
+    let variants = tuned.as_deref().unwrap_or(variants);
     let mut runner = BatchRunner::new(exec)?;
-    let Surveyed { variants, review, surveys } = &Surveyed::new(variants, waive, &runner)?;
-    let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, &mut runner)?;
+    let surveyed = Surveyed::new(variants, setup.waive, &runner)?;
+    let break_even = search_range(setup.range, variants, grid, &surveyed.surveys, &runner)?;
+    let comparison = rank(base, &surveyed, grid, setup, &mut runner)?;
+    Ok(Comparison { break_even, advised: tuned.is_some(), ..comparison })
+}
+
+fn rank(
+    base: &Scenario,
+    Surveyed { variants, review, surveys }: &Surveyed,
+    grid: &Grid,
+    ComparisonSetup { seeds, confidence, risk, .. }: ComparisonSetup<'_>,
+    runner: &mut BatchRunner<'_, '_>,
+) -> Result<Comparison, SearchFailure> {
+    let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let mut cells = grid.cells.clone();
     cells.resize_with(variants.len(), Cell::default);
     let inputs = group_runs(variants, &cells, &all_runs, &fired);
-    let mut rows = summarize(&inputs, surveys, risk, &runner)?;
+    let mut rows = summarize(&inputs, surveys, risk, runner)?;
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
     let best = rows.first().and_then(|row| inputs.iter().position(|it| it.is_same_variant_as(row)));
     let scenario = best.map_or(base, |index| &variants[index].plan);
     if let Some(index) = best {
-        surveys[index].add_fixes(&mut rows[0], scenario, &runner)?;
+        surveys[index].add_fixes(&mut rows[0], scenario, runner)?;
     }
     let first = rows.first();
-    let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, &runner)).transpose()?;
+    let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, runner)).transpose()?;
     let ranked = with_variants(&rows, &inputs);
-    let upsets = if ranking.no_winner.is_none() { upsets::find(&ranked, &runner)? } else { Vec::new() };
+    let upsets = if ranking.no_winner.is_none() { upsets::find(&ranked, runner)? } else { Vec::new() };
     let smallest_fit = ranking::smallest_fit(&rows).map(|row| row.name.clone());
     Ok(Comparison {
         versions: common_versions(scenario, variants),
         rollbacks: variants.iter().filter_map(|variant| variant.plan.plan.rollback).collect_vec(),
         caveats: caveats.unwrap_or_default(),
         digest: digest_of_runs(&rows),
-        fit_upset: upsets::find_miss(&ranked, smallest_fit.as_deref(), &runner)?,
+        fit_upset: upsets::find_miss(&ranked, smallest_fit.as_deref(), runner)?,
         smallest_fit,
         gate: None,
         upsets,
         needs_fast_start: first
-            .map(|row| start_up::decisive_keys(row, scenario, &runner))
+            .map(|row| start_up::decisive_keys(row, scenario, runner))
             .transpose()?
             .unwrap_or_default(),
         existing_problems: complete::pre_upgrade_problems(scenario, ENUMERATED_SEED),
@@ -307,6 +349,8 @@ pub fn compare_seeds(
         no_winner: ranking.no_winner,
         lead: ranking.lead_over_second,
         factors: grid.factors.clone(),
+        break_even: Vec::new(),
+        advised: false,
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
         fault_invariants: risk.and_then(|options| options.proof.invariants.clone()),
@@ -320,6 +364,22 @@ pub fn compare_seeds(
         command: Vec::new(),
         about: base.about.clone(),
     })
+}
+
+fn search_range(
+    range: Option<&KeyRange>,
+    variants: &[Variant],
+    grid: &Grid,
+    surveys: &[VariantSurvey],
+    runner: &BatchRunner<'_, '_>,
+) -> Result<Vec<BreakEven>, SearchFailure> {
+    let Some(range) = range else { return Ok(Vec::new()) };
+    let end = |index: usize| {
+        let variant = &variants[index];
+        let title = grid.cells.get(index).map_or(&variant.name, |cell| &cell.title);
+        End { variant, survey: &surveys[index], title }
+    };
+    (0..variants.len() / 2).map(|pair| break_even::find(range, [end(2 * pair), end(2 * pair + 1)], runner)).collect()
 }
 
 fn summarize(

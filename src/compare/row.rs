@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::allowed::Clients;
 use super::duration::DurationRange;
 use super::risk::VariantRisk;
+use crate::advise::result::AdvisedChange;
 use crate::base::{Collect, DynSort, Ratio};
 use crate::compare::ranking::ComparedMetric;
 use crate::observe::chain::ChainLine;
@@ -70,6 +71,11 @@ pub struct VariantResult {
     pub hash: String,
     /// The variant's strategy settings and the other keys that it changes, as `PATH=VALUE`.
     pub settings: Vec<String>,
+    /// The advised changes with which the variant was simulated. Empty unless they were asked for.
+    pub changes: Vec<AdvisedChange>,
+    /// Those changes in words.
+    #[serde(skip)]
+    pub(crate) takes: String,
     /// Warnings about the variant's scenario.
     pub warnings: Vec<String>,
     /// The verdict of `rollproof run` on the variant, or a worse one if a further seed does not hold.

@@ -56,6 +56,8 @@ impl VariantRuns<'_> {
             strategy_evidence: scenario.strategy_evidence(),
             hash: scenario.hash.clone(),
             settings: self.grid_cell.settings.clone(),
+            changes: self.variant.changes.clone(),
+            takes: self.variant.takes.clone(),
             warnings: self.grid_cell.warnings.clone(),
             holds: self.count(|run| run.holds),
             refuted: self.count(|run| run.refuted),

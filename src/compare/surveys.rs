@@ -18,10 +18,13 @@ use crate::search::table::Table;
 use crate::sim::result::caveats::Caveats;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::invariants::{InvariantResult, Standing};
-use crate::sim::result::outcome::Verdict;
+use crate::sim::result::outcome::{LIMIT, Verdict};
 use crate::sim::result::replay::Replay;
 use crate::sim::result::worst::Worst;
 use crate::world::spec::cluster::PoolSpec;
+
+/// The most findings, and the most workloads, whose worst case screens other values of a key. An estimate.
+const WORST_SEEDS: usize = 2;
 
 pub(super) struct Surveyed {
     /// The variants to simulate. If one fails only because of a guessed node capacity, all of them have more, so
@@ -82,7 +85,7 @@ impl Surveyed {
 
 impl VariantSurvey {
     /// Also returns the guesses that the survey has replaced.
-    fn take(
+    pub(super) fn take(
         scenario: &Scenario,
         waive: Option<Waive<'_>>,
         journal: &dyn Journal,
@@ -106,6 +109,26 @@ impl VariantSurvey {
             table: survey.table,
         };
         Ok((found, survey.review))
+    }
+
+    pub(super) fn verdict(&self, scenario: &Scenario) -> Verdict {
+        decision::verdict(&self.table, &Policy::of(scenario))
+    }
+
+    /// The rule and the words of what keeps the runs from passing, even if all guesses are right.
+    pub(super) fn failure(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        if self.verdict(scenario) != Verdict::Refuted && !self.table.fails_on_guesses() {
+            return open_question(&self.table).map(|why| (LIMIT, why));
+        }
+        let worst = self.table.findings().into_iter().find(|finding| !finding.accepted);
+        Some(worst.map_or((LIMIT, "a run fails".to_owned()), |finding| (finding.cause, finding.brief())))
+    }
+
+    /// The first case that fails, and a few that do the most harm.
+    pub(super) fn worst_seeds(&self) -> impl Iterator<Item = u64> {
+        let open = self.table.findings().into_iter().filter(|finding| !finding.accepted);
+        let quoted = open.filter_map(|finding| Some(finding.replay?.seed)).take(WORST_SEEDS);
+        quoted.chain(self.table.worst_seeds().take(WORST_SEEDS)).chain(self.first_failure)
     }
 
     /// Gives `row` the verdict of this survey and of its own seeds together.

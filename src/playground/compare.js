@@ -63,8 +63,10 @@ export class Compare {
     this.#clear();
     const revision = this.#revision;
     try {
-      const { args, note } = inputs.commandLine("compare", ["--seeds"]);
+      const withFixes = $("with-fixes").checked;
+      const { args, note } = inputs.commandLine("compare", ["--seeds", "--advise", ...(withFixes ? [] : ["--keep"])]);
       args.push(...strategyArgs(inputs), ...varyArgs(), "--seeds", $("seeds").value);
+      if (withFixes) args.push("--advise");
       $("compare-note").textContent = note;
       $("compare-command").textContent = join(["rollproof", ...args]);
       const { output, files } = await this.#runner.run([...args, "--color=always", "--write=html"], inputs.files);

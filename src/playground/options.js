@@ -7,11 +7,11 @@ const OWN_FLAGS = {
   advise: ["--keep", "--faults", "--time-budget", "--apply", "--patch"],
   compare: [
     ...["--strategies", "--vary", "--confidence", "--fail-on", "--faults", "--kinds", "--invariants", "--mtbf"],
-    ...["--bound", "--shard", "--write", "--out"],
+    ...["--advise", "--keep", "--bound", "--shard", "--write", "--out"],
   ],
 };
 /** Those of them that have no value. */
-const SWITCHES = ["--update-baseline", "--no-out"];
+const SWITCHES = ["--update-baseline", "--no-out", "--advise"];
 
 export const isTaken = (flag, command) =>
   OWN_FLAGS[command].includes(flag) || !Object.values(OWN_FLAGS).flat().includes(flag);

@@ -281,7 +281,7 @@ pub fn compare(
     (seeds, confidence): (u64, f64),
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    let setup = ComparisonSetup { seeds: Some(seeds), confidence, risk: None, waive: None };
+    let setup = ComparisonSetup::new(Some(seeds), confidence, None);
     compare_seeds(base, variants, &Grid::default(), setup, exec)
 }
 

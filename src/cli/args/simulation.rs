@@ -364,16 +364,27 @@ pub(crate) struct CompareArgs {
     #[arg(value_parser = values::parse_strategy_name)]
     pub(crate) strategies: Vec<String>,
 
-    /// Scenario key and the values to compare, such as app.web.replicas=2,4
+    /// Scenario key and the values to compare, such as app.web.replicas=2,4, or a range to search, such as
+    /// app.web.pre_stop=0s..5m
     ///
     /// Can be repeated, and takes wildcards, as in 'app.*.pre_stop=0s,10s'. Every combination of values, strategies and
-    /// the scenario's variants is simulated, up to 256.
+    /// the scenario's variants is simulated, up to 256. In a range of counts, percentages or durations, bisection finds
+    /// the value at which the verdict changes.
     #[arg(long, value_name = "PATH=A,B", help_heading = COMPARISON_HELP_HEADING)]
     #[arg(value_parser = values::parse_key_path)]
     pub(crate) vary: Vec<String>,
 
+    /// Give each variant the tested fixes of `rollproof advise` before the ranking; a varied key is never changed
+    #[arg(long, conflicts_with = "shard", help_heading = COMPARISON_HELP_HEADING)]
+    pub(crate) advise: bool,
+
+    /// With --advise, do not change this scenario key or table, such as app.web.replicas; can be repeated
+    #[arg(long, value_name = "PATH", requires = "advise", help_heading = COMPARISON_HELP_HEADING)]
+    #[arg(value_parser = values::parse_key_path)]
+    pub(crate) keep: Vec<String>,
+
     /// Number of random seeds; every variant runs with the same seeds, after the search of a default `run`
-    /// [default: 200, or down to 12 for large clusters]
+    /// [default: 200, or down to 12 for large clusters and with a range]
     #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N")]
     #[arg(help_heading = EXECUTION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]

@@ -1,18 +1,20 @@
 //! `rollproof compare`: simulates the variants of a scenario on the same seeds, and writes the reports.
 
+use crate::advise::{AdviseOptions, DEFAULT_EVENT_BUDGET};
 use crate::api::json;
 use crate::base::{Collect, VecSet};
 use crate::compare::risk::RiskOptions;
 use crate::compare::{Comparison, ComparisonSetup, Variant, run_shard};
 use crate::report::charts::{compare_plot, heat_map, pairs_plot, sweep_plot};
 use crate::report::terminal::compare_text;
+use crate::scenario::grid::range::KeyRange;
 use crate::scenario::grid::{self, Grid, GridRequest};
 use crate::scenario::loading::load::Scenario;
 use crate::search::decision::variants::decide_each;
 use crate::search::decision::{Terms, Waive, waivers};
 use crate::search::fault_harm::risk::FailureRate;
 use crate::search::runs::batch::ExecOptions;
-use crate::search::runs::cases::MAX_CASES;
+use crate::search::runs::cases::{MAX_CASES, MIN_SEARCH_CASES};
 use crate::search::runs::metrics::RunMetrics;
 use crate::sim::MODEL_VERSION;
 use crate::strategy::runbook::RUNBOOK_STRATEGY;
@@ -55,7 +57,9 @@ pub(crate) fn run_compare_command(
         None => load_variants(flags, terminal)?,
     };
     // Shards need a fixed number of seeds, because all must agree on it and none sees the cost of all runs.
-    let seeds = flags.seeds.or(flags.shard.map(|_| MAX_CASES));
+    let range = KeyRange::among(&flags.vary);
+    let default_seeds = if range.is_some() { Some(MIN_SEARCH_CASES) } else { flags.shard.map(|_| MAX_CASES) };
+    let seeds = flags.seeds.or(default_seeds);
     let search = ResumableProveOrCompareCommand {
         command: "compare",
         cache_key_json: &comparison_identity_json(&base, &variants, flags, seeds),
@@ -79,7 +83,9 @@ pub(crate) fn run_compare_command(
     let policy = Policy::of(&base);
     let waive: Waive<'_> = &|table| waivers(table, &policy, terms.as_ref()?);
     let waive = terms.as_ref().map(|_| waive);
-    let setup = ComparisonSetup { seeds, confidence: flags.confidence, risk: risk.as_ref(), waive };
+    let advise = flags.advise.then(|| advise_options(flags));
+    let plain = ComparisonSetup::new(seeds, flags.confidence, risk.as_ref());
+    let setup = ComparisonSetup { waive, range: range.as_ref(), advise: advise.as_ref(), ..plain };
     let ranked = watch.search(terminal, flags.jobs, &mut journal, |exec| base.rank(&variants, &grid, setup, exec));
     let mut comparison = watch.finish(terminal, ranked.map_err(Failure::from), RESUMABLE)?;
     comparison.settings.clone_from(&flags.input.overrides);
@@ -102,6 +108,15 @@ pub(crate) fn run_compare_command(
     let page = |on: &Terminal| compare_text::screen(&comparison, on.color_and_width(), on.detail());
     result::print_result(args, terminal, &comparison, page, written)?;
     result::conclude(args, terminal, comparison.ranking_verdict(), comparison.gate.as_ref())
+}
+
+/// The options of `advise` with the same `--keep`, `--faults` and `--seeds`.
+fn advise_options(flags: &CompareArgs) -> AdviseOptions {
+    let options = AdviseOptions { keep: flags.keep.clone(), faults: flags.faults, ..AdviseOptions::default() };
+    match flags.seeds {
+        Some(seeds) => AdviseOptions { seeds, ..options },
+        None => AdviseOptions { events: Some(DEFAULT_EVENT_BUDGET), ..options },
+    }
 }
 
 fn judge(comparison: &mut Comparison, terms: &Terms) {
@@ -162,12 +177,20 @@ fn comparison_identity_json(base: &Scenario, variants: &[Variant], flags: &Compa
     if flags.faults > 0 {
         identity["risk"] = json!([flags.kinds, flags.invariants, flags.bound, flags.mtbf.map(|mtbf| mtbf.as_nanos())]);
     }
+    if flags.advise {
+        identity["advise"] = json!(flags.keep);
+    }
+    // A range has the same variants as a list of its ends.
+    if let Some(range) = KeyRange::among(&flags.vary) {
+        identity["range"] = json!(range.path);
+    }
     identity.to_string()
 }
 
 fn rerun_command(flags: &CompareArgs, seeds: u64) -> Vec<String> {
     let mut words = vec!["rollproof".to_owned(), "compare".to_owned()];
     words.extend(source::to_argv(&flags.input));
+    words.extend(flags.advise.then(|| "--advise".to_owned()));
     let mut option = |name: &str, value: String| {
         if !value.is_empty() {
             words.extend([name.to_owned(), value]);
@@ -175,7 +198,11 @@ fn rerun_command(flags: &CompareArgs, seeds: u64) -> Vec<String> {
     };
     option("--strategies", flags.strategies.join(","));
     flags.vary.iter().for_each(|vary| option("--vary", vary.clone()));
-    option("--seeds", seeds.to_string());
+    flags.keep.iter().for_each(|path| option("--keep", path.clone()));
+    // The advice depends on whether the number is stated.
+    if flags.seeds.is_some() || !flags.advise {
+        option("--seeds", seeds.to_string());
+    }
     option("--confidence", flags.confidence.to_string());
     if flags.faults > 0 {
         option("--faults", flags.faults.to_string());
@@ -239,8 +266,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
         let reimported = source.scenario(&ScenarioArgs { strategy: Some(name.to_owned()), ..base_args.clone() })?;
         grid::rebuild(&base, &reimported, &request, &mut grid, &mut scenarios)?;
     }
-    let variants =
-        grid.cells.iter().zip(scenarios).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect_vec();
+    let variants = grid.cells.iter().zip(scenarios).map(|(cell, plan)| Variant::new(&cell.name, plan)).collect_vec();
     let base = base_with_load.transpose()?.unwrap_or(base);
     Ok(ScenarioVariantsToCompare { base, varied_settings: grid, variants, source: Some(source) })
 }
@@ -279,8 +305,7 @@ fn recorded_variants(shards: &MergedShards<RunMetrics>) -> Result<ScenarioVarian
     // scenarios only there.
     let saved_request: serde_json::Value = serde_json::from_str(&shards.request_key).unwrap_or_default();
     let name = |index: usize| saved_request["plans"][index][0].as_str().unwrap_or_default().to_owned();
-    let variants =
-        scenarios.iter().enumerate().map(|(index, scenario)| Variant { name: name(index), plan: scenario.clone() });
+    let variants = scenarios.iter().enumerate().map(|(index, scenario)| Variant::new(&name(index), scenario.clone()));
     let varied_settings = shards.grid.clone().unwrap_or_default();
     Ok(ScenarioVariantsToCompare { base, varied_settings, variants: variants.collect_vec(), source: None })
 }

@@ -26,6 +26,8 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     let problems = problems_html(comparison);
     let ranking = format!("{}{problems}{}", figures_html(comparison, &table), glossary_html(&table));
     let mut body = vec![recommendation_html(comparison), section("ranking", "Ranking", &ranking)];
+    let changes = compare_content::changes(comparison).into_iter().map(|(title, takes)| (title, prose(takes)));
+    body.extend(comparison.advised.then(|| section("changes", compare_content::CHANGES, &definitions(changes))));
     if comparison.rows.iter().any(|row| row.completed > 0) {
         body.push(section("cost", "Cost against duration", &chart));
     }

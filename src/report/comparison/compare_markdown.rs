@@ -21,6 +21,9 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));
     blocks.push(markdown_table(comparison, "Ranking", &compare_content::page_table(comparison)));
     blocks.push(bullet_list(compare_problems::page_entries(comparison).iter().map(problem_item)));
+    blocks.extend(comparison.advised.then(|| format!("## {}", compare_content::CHANGES)));
+    let changes = compare_content::changes(comparison).into_iter();
+    blocks.push(bullet_list(changes.map(|(title, takes)| format!("**{}:** {}", escape_md(title), escape_md(takes)))));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     if heat_map::can_draw(comparison) {
         blocks.push("![Heat map of the two factors](heat-map.svg)".to_owned());

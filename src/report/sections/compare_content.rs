@@ -19,6 +19,8 @@ use crate::strategy::layers::rollback::RollbackTrigger;
 const MAX_LEADING_CAVEATS: usize = 3;
 /// The title of the collapsed section of the HTML and Markdown reports.
 pub(crate) const DETAILS: &str = "Statistics and details";
+/// The title of the list of [`changes`].
+pub(crate) const CHANGES: &str = "What each variant takes";
 const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
 /// Why the ranking of an undecided comparison could change.
@@ -28,6 +30,17 @@ pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
         true => "a variant was not fully tested, so the ranking could change",
         false => "the unsimulated input below could change the ranking",
     }
+}
+
+/// With `--advise`, the title of each variant and what it takes.
+pub(crate) fn changes(comparison: &Comparison) -> Vec<(&str, &str)> {
+    let rows = comparison.rows.iter().filter(|_| comparison.advised);
+    let entries = rows.map(|row| match (row.changes.is_empty(), row.fails() || row.has_flaws()) {
+        (false, _) => (row.title.as_str(), row.takes.as_str()),
+        (true, false) => (row.title.as_str(), "no change"),
+        (true, true) => (row.title.as_str(), "no tested change helps"),
+    });
+    entries.collect_vec()
 }
 
 /// When the variants roll back, and what is wrong with their new nodes. It leaves out a value in which they differ.
@@ -400,6 +413,7 @@ pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'stati
 /// An indented line belongs to the line before it.
 pub(crate) fn variant_detail_lines(row: &VariantResult, mechanism: &[ChainLine], seeds: u64) -> Vec<String> {
     let mut lines = mechanism.iter().map(ChainLine::with_clock).collect_vec();
+    lines.extend(row.changes.iter().map(|change| format!("change: {}={}", change.path, change.value)));
     lines.extend(row.findings.iter().map(|finding| format!("{}: {}", finding.label(), finding.title())));
     lines.extend(row.why_undecided.iter().map(|why| format!("undecided: {why}")));
     lines.extend(row.replay.iter().map(|replay| format!("replay, in the result directory: {replay}")));

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::compare_content::DETAILS;
 use super::finding_list::{self, FindingListOptions};
-use super::{caveats, risk_text, summary, winner};
+use super::{caveats, compare_limits, risk_text, summary, winner};
 use crate::base::words::{abbreviated_list, counted};
 use crate::base::{Collect, DynSort, VecMap};
 use crate::compare::Comparison;
@@ -203,6 +203,9 @@ pub(crate) fn next_step(comparison: &Comparison) -> Option<&'static str> {
     if let Some(advice) = caveats::undecided_advice(caveats).filter(|_| caveats.has_open_input()) {
         return Some(advice);
     }
+    if let Some(step) = compare_limits::next_step(comparison) {
+        return Some(step);
+    }
     let first = comparison.rows.first()?;
     let has_fix = first.findings.iter().any(|finding| !finding.accepted && finding.has_fix());
     Some(match comparison.no_winner {
@@ -213,6 +216,7 @@ pub(crate) fn next_step(comparison: &Comparison) -> Option<&'static str> {
             "State the real value with --set, and compare again."
         }
         None if first.has_flaws() => "Fix the winner's flaw, or accept its chance.",
+        None if !first.changes.is_empty() => "Make the winner's changes. Its scenario is in variants/ of the result.",
         None => return None,
         Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds, at least 6.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
@@ -221,8 +225,11 @@ pub(crate) fn next_step(comparison: &Comparison) -> Option<&'static str> {
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) if has_fix => {
             "Apply the fix of each problem, and compare again."
         }
+        Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) if comparison.advised => {
+            "Run `rollproof advise` on the first variant, which says why a problem remains."
+        }
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
-            "Find fixes with `rollproof advise`, and compare again."
+            "Add --advise, to compare each variant with its fixes."
         }
         Some(NoWinner::EtcdNotRestarted) => "Decide how etcd is upgraded, and compare variants that all restart it.",
         Some(NoWinner::DilutedLoss) => "State objective.max_lost as a number, and compare again.",

@@ -6,6 +6,7 @@ pub(super) mod assumptions;
 pub(super) mod caveats;
 pub(super) mod compare_columns;
 pub(super) mod compare_content;
+mod compare_limits;
 pub(crate) mod compare_problems;
 mod compare_times;
 pub(super) mod compare_warnings;

@@ -15,7 +15,7 @@ use crate::report::layout::figures::{expected, short_duration};
 use crate::report::sections::compare_times::NOTABLE_API_S;
 use crate::report::sections::compare_warnings::fast_start_condition;
 use crate::report::sections::measured::ETCD_NOT_RESTARTED;
-use crate::report::sections::{compare_times, pool_times, risk_text};
+use crate::report::sections::{compare_limits, compare_times, pool_times, risk_text};
 use crate::search::fault_harm::risk::Chance;
 use crate::search::runs::metrics::RunEnding;
 use crate::sim::result::findings::Finding;
@@ -29,12 +29,17 @@ const MIN_NODE_HOURS: f64 = 0.005;
 
 /// The result of a comparison in one phrase, such as which variant is best.
 pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
+    compare_limits::headline(comparison).unwrap_or_else(|| ranking_headline(comparison))
+}
+
+fn ranking_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.title.as_str()));
     let reason = match comparison.no_winner {
         None => {
             let clauses = [risk_clause(comparison), doubt_clause(comparison), drawback_clause(comparison)];
             let clauses = clauses.map(Option::unwrap_or_default).concat();
-            return format!("{first} is the best of {all} variants{clauses}");
+            let tuned = if comparison.advised { " once each has its fixes" } else { "" };
+            return format!("{first} is the best of {all} variants{tuned}{clauses}");
         }
         Some(NoWinner::NotCompleted) if comparison.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
             "no variant completes the upgrade".to_owned()
@@ -196,8 +201,13 @@ fn capacity_note(comparison: &Comparison) -> Option<String> {
     })
 }
 
-/// The sentences that explain why the best variant wins, or why there is no winner.
+/// The sentences that explain the headline.
 pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
+    if comparison.break_even.is_empty() { explain_ranking(comparison) } else { compare_limits::sentences(comparison) }
+}
+
+/// Why the best variant wins, or why there is no winner.
+fn explain_ranking(comparison: &Comparison) -> Vec<String> {
     let Some(first) = comparison.rows.first() else { return Vec::new() };
     let subject = match comparison.winner {
         Some(_) => first.title.clone(),

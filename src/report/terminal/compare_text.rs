@@ -67,6 +67,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     for table in tables {
         print_table(&mut page, comparison, table, &names, columns.saturating_sub(SPACES_BETWEEN_COLUMNS + name_width));
     }
+    print_changes(&mut page, comparison);
     if page.is_full() {
         print_variant_details(&mut page, comparison);
         print_setup(&mut page, comparison);
@@ -113,6 +114,15 @@ fn take_fitting(columns: &mut Vec<MetricColumn>, room: usize) -> Vec<MetricColum
         }
     }
     taken
+}
+
+fn print_changes(page: &mut Page, comparison: &Comparison) {
+    if comparison.advised {
+        page.heading("CHANGES", "that each variant takes");
+    }
+    for (title, changes) in compare_content::changes(comparison) {
+        page.paragraph("  - ", &format!("{title}: {changes}"));
+    }
 }
 
 fn print_problems(page: &mut Page, comparison: &Comparison) {

@@ -4,3 +4,4 @@ mod accepting;
 pub(crate) mod focus;
 mod inherit;
 pub(crate) mod scale_traffic;
+mod settings;

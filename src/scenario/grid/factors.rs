@@ -1,5 +1,6 @@
 //! Reads the dimensions of a comparison grid from `[[variant]]`, `--strategies` and `--vary`.
 
+use super::range::KeyRange;
 use super::{Factor, GridRequest, MAX_VARIANTS, title};
 use crate::base::Collect;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, Sources, code};
@@ -58,19 +59,7 @@ pub(super) fn read_comparison_axes(
     let error = |message: String, help: &str| {
         problems.report(Diagnostic::error(code::OVERRIDE, message, InputLocation::Nowhere).help(help));
     };
-    let mut keys: Vec<(&str, Vec<&str>)> = Vec::new();
-    for argument in &request.vary {
-        match argument.split_once('=').map(|(path, values)| (path.trim(), split_at_top_level_commas(values))) {
-            Some((path, _)) if keys.iter().any(|(other, _)| *other == path) => {
-                error(format!("`{path}` is varied twice"), "list all of its values in one --vary option");
-            }
-            Some(key) => keys.push(key),
-            None => error(
-                format!("`--vary {argument}` has no values"),
-                "give a scenario key and a list of values, such as --vary app.web.replicas=2,4,8",
-            ),
-        }
-    }
+    let keys = read_varied_keys(&request.vary, &error);
     let varies_name = keys.iter().any(|(path, _)| *path == STRATEGY_NAME_KEY_PATH);
     let strategies = request.strategies.len() + request.runbooks.len();
     if varies_name && strategies > 0 {
@@ -101,6 +90,33 @@ pub(super) fn read_comparison_axes(
     }
     axes.retain(|axis| !axis.values.is_empty());
     axes
+}
+
+/// The path and the values of each `--vary` option. A range comes last, with its two ends.
+fn read_varied_keys<'a>(options: &'a [String], error: &dyn Fn(String, &str)) -> Vec<(&'a str, Vec<String>)> {
+    let mut keys: Vec<(&str, Vec<String>)> = Vec::new();
+    let mut ranges = Vec::new();
+    for option in options {
+        let Some((path, values)) = option.split_once('=').map(|(path, values)| (path.trim(), values)) else {
+            let help = "give a scenario key and a list of values, such as --vary app.web.replicas=2,4,8";
+            error(format!("`--vary {option}` has no values"), help);
+            continue;
+        };
+        if keys.iter().chain(&ranges).any(|(other, _)| *other == path) {
+            error(format!("`{path}` is varied twice"), "list all of its values in one --vary option");
+        } else if !KeyRange::is_meant(values) {
+            keys.push((path, split_at_top_level_commas(values).into_iter().map(str::to_owned).collect_vec()));
+        } else if let Some(range) = KeyRange::parse(path, values) {
+            ranges.push((path, range.ends.map(|end| range.unit.text(end)).to_vec()));
+        } else {
+            error(format!("`--vary {option}` is not a valid range"), KeyRange::HELP);
+        }
+    }
+    if ranges.len() > 1 {
+        error("a comparison can search only one range".to_owned(), "list the values of the other keys, as in 2,4,8");
+    }
+    keys.extend(ranges);
+    keys
 }
 
 fn parse_vary_flag_value(

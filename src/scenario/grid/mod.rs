@@ -1,6 +1,7 @@
 //! The variants of a comparison: every combination of `[[variant]]` tables, strategies and values of keys.
 
 mod factors;
+pub(crate) mod range;
 mod title;
 pub(super) mod variant;
 
@@ -33,7 +34,8 @@ const SCENARIO_FILE_SOURCE_ID: SourceId = SourceId(0);
 pub struct GridRequest {
     /// Names of strategies (`--strategies`).
     pub strategies: Vec<String>,
-    /// The `--vary` arguments. Each is a scenario key and the values to compare, as `PATH=A,B`.
+    /// The `--vary` arguments. Each is a scenario key and the values to compare, as `PATH=A,B` or
+    /// `PATH=LOW..HIGH`. A range stands for its two ends, and varies fastest.
     pub vary: Vec<String>,
     /// Overrides of the form `strategy.KEY=VALUE`. Each applies to every compared strategy that has the key.
     pub strategy_settings: Vec<String>,

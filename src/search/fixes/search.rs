@@ -414,10 +414,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     pub(crate) fn changes_protected_key(&self, change: &SettingChange) -> bool {
         // Keeping a setting of the strategy also keeps the node pools' own values of it.
         let paths = [Some(change.path()), change.tool_key().map(|key| format!("strategy.{key}"))];
-        let covers = |kept: &String, path: &String| {
-            path.strip_prefix(kept).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        let covers = |table: &String, path: &String| {
+            path.strip_prefix(table).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
-        self.protected_keys.iter().any(|kept| paths.iter().flatten().any(|path| covers(kept, path)))
+        // A change of a whole table, such as a PodDisruptionBudget, replaces the keys in it.
+        let overlaps = |kept| paths.iter().flatten().any(|path| covers(kept, path) || covers(path, kept));
+        self.protected_keys.iter().any(overlaps)
     }
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.

@@ -225,6 +225,13 @@ impl<'s> Cases<'s> {
         Ok(1..=affordable.max(MIN_SEARCH_CASES))
     }
 
+    /// Whether the cases of all `seeds` hold.
+    pub(crate) fn passes(&self, seeds: &[u64], runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
+        let stop = runner.stop_flag();
+        let holds = |&seed: &u64| Ok(self.run(seed, stop)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds));
+        runner.map_parallel(seeds, holds).into_iter().try_fold(true, |all, holds| holds.map(|holds| all && holds))
+    }
+
     /// The first case after `passed` that a default search would not pass. A command calls a scenario safe only if
     /// there is none, so that `run` agrees with it. Cases are skipped once the time budget has run out.
     pub(crate) fn first_failure(

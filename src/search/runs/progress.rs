@@ -45,7 +45,9 @@ pub enum SearchStage {
     Patch,
     /// A comparison simulates this many variants.
     Variants(usize),
-    /// A comparison proves the variant with this name.
+    /// A comparison searches the range of a key. The work done is the number of confirmed values.
+    BreakEven,
+    /// A comparison proves or advises the variant with this name.
     OfVariant(String, Box<SearchStage>),
 }
 
@@ -74,6 +76,7 @@ impl fmt::Display for SearchStage {
             SearchStage::Ranges => f.write_str("searching the range of setting"),
             SearchStage::Patch => f.write_str("testing the patched manifests"),
             SearchStage::Variants(count) => write!(f, "simulating {count} variants"),
+            SearchStage::BreakEven => f.write_str("searching the range, value"),
             SearchStage::OfVariant(name, stage) => write!(f, "{name}: {stage}"),
         }
     }

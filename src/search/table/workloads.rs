@@ -118,7 +118,7 @@ impl Table {
     }
 
     /// The seeds of the workloads' worst runs.
-    pub(in crate::search) fn worst_seeds(&self) -> impl Iterator<Item = u64> {
+    pub(crate) fn worst_seeds(&self) -> impl Iterator<Item = u64> {
         self.downtimes.suffered.values().map(|series| series.worst_case.seed)
     }
 

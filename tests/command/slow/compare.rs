@@ -64,7 +64,7 @@ fn run_comparison_with_fault_analysis(
         expand_comparison_variants(&base, strategies, vary).unwrap_or_else(|refused| panic!("{refused}"));
     let variants: Vec<Variant> =
         grid.cells.iter().zip(plans).map(|(cell, plan)| Variant::new(&cell.name, plan)).collect();
-    let setup = ComparisonSetup { seeds: Some(seeds), confidence: 0.95, risk, waive: None };
+    let setup = ComparisonSetup::new(Some(seeds), 0.95, risk);
     compare_seeds(&base, &variants, &grid, setup, &mut exec_options(1)).expect("the comparison finishes")
 }
 

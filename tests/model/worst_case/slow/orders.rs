@@ -178,7 +178,7 @@ fn a_variant_does_not_win_on_a_chance_that_was_measured_in_the_wrong_order() {
     let variants = [Variant::new("as it is", scenario.clone())];
     let mut risk = RiskOptions::default();
     risk.proof = lost_nodes();
-    let setup = ComparisonSetup { seeds: Some(1), confidence: 0.95, risk: Some(&risk), waive: None };
+    let setup = ComparisonSetup::new(Some(1), 0.95, Some(&risk));
     let found = compare_seeds(&scenario, &variants, &Grid::default(), setup, &mut exec_options(2));
     assert_eq!(found.expect("a comparison").no_winner, Some(NoWinner::RiskNotMeasured));
 }
