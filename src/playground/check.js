@@ -129,6 +129,7 @@ export class Check {
     const { inputs } = this;
     const name = this.#factsName;
     const words = ["init", "--answer", inputs.editor.files.get(name) ?? "", JSON.stringify(this.#questions.chosen)];
+    this.#setState("preview");
     const result = await this.#runner.run(words, new Map());
     if (result.code !== 0) throw new Error(unstyled(result.stderr));
     inputs.editor.write(name, result.stdout);

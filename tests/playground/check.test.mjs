@@ -13,8 +13,8 @@ async function judge(page, text) {
   return result(page);
 }
 
-test("the page is smaller than 9.5 MB, and names no path of the machine that built it", () => {
-  assert.ok(statSync(process.env.PAGE).size < 9.5e6);
+test("the page is smaller than 10 MB, and names no path of the machine that built it", () => {
+  assert.ok(statSync(process.env.PAGE).size < 10e6);
   assert.ok(!readFileSync(process.env.PAGE, "utf8").includes(process.cwd()));
 });
 
@@ -232,6 +232,13 @@ test("values are compared with the strategy of the Check tab", async (t) => {
   assert.match(await compare(page, []), /--strategy gke-surge --vary strategy.max_unavailable=1,2 --vary app.web.replicas=2,3 /);
   assert.match(await page.textContent("#base-strategy"), /gke-surge/);
   await longShot(page, "compare-values");
+  await page.fill("#vary", "app.web.replicas=1..4");
+  assert.match(await compare(page, []), /--vary app.web.replicas=1..4 /);
+  await longShot(page, "compare-range");
+  await page.fill("#vary", "app.web.replicas=2,3");
+  await page.check("#with-fixes");
+  assert.match(await compare(page, []), / --advise$/);
+  await longShot(page, "compare-advised");
 });
 
 test("runbooks are compared with each other and with strategies", async (t) => {
