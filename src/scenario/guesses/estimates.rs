@@ -52,13 +52,13 @@ pub(crate) enum Scope {
     Workloads(Vec<String>),
 }
 
-/// The pools whose nodes are replaced or rebooted by a tool that was never timed.
-fn unmeasured_pools(scenario: &Scenario) -> Vec<PoolId> {
+/// The pools whose nodes are replaced or rebooted by a tool that was never timed. With `has_booting_steps`, a custom
+/// plan is such a tool.
+fn unmeasured_pools(scenario: &Scenario, has_booting_steps: bool) -> Vec<PoolId> {
     let tool_of = |pool: PoolId| -> Descriptor {
         let own = scenario.plan.pool_strategies.iter().find(|own| own.pool == pool);
         own.map_or_else(|| scenario.plan.strategy.descriptor(), |own| *own.tool)
     };
-    let has_booting_steps = scenario.plan.strategy.plan.as_ref().is_some_and(Plan::boots_workers);
     let is_unmeasured = |tool: Descriptor| {
         let stops_nodes = tool.replaces_nodes && !tool.is_calculated || tool.reboots_nodes || has_booting_steps;
         tool.evidence == StrategyEvidence::Documentation && stops_nodes
@@ -91,7 +91,8 @@ pub(super) fn paces(scenario: &Scenario) -> Vec<Estimate> {
 
 /// The pools whose time to replace a node is an estimate.
 fn pools_with_estimated_pace(scenario: &Scenario) -> Vec<PoolId> {
-    let mut pools = unmeasured_pools(scenario);
+    let has_booting_steps = scenario.plan.strategy.plan.as_ref().is_some_and(Plan::boots_workers);
+    let mut pools = unmeasured_pools(scenario, has_booting_steps);
     pools.retain(|pool| {
         scenario.spec.pools[*pool].pace.node_time.is_none() && !scenario.origin.pools_with_boot_time.contains(pool)
     });
@@ -171,7 +172,8 @@ impl Scenario {
         let layout = &self.spec.layout;
         let hosts_volume =
             |pool| apps.iter().any(|app| layout.node_group_allows_workload(&self.spec, *app, Some(pool)));
-        let mut pools = unmeasured_pools(self);
+        // A custom plan states how long it waits before it stops a node.
+        let mut pools = unmeasured_pools(self, false);
         pools.retain(|pool| self.spec.pools[*pool].pace.stop_delay.is_none() && hosts_volume(*pool));
         pools
     }
