@@ -171,8 +171,9 @@ fn ansible_upgrades_all_workers_at_once_if_serial_is_zero() {
 #[test]
 fn every_strategy_runs_on_a_managed_control_plane_and_leaves_its_upgrade_to_the_provider() {
     let managed = ["cluster.control_plane.managed=gke", "cluster.control_plane.replicas=2"];
-    let own_plane =
-        |name: &&str| ["eks", "aks-", "gke-", "plan", "runbook", "none"].iter().any(|own| name.starts_with(own));
+    let own_plane = |name: &&str| {
+        ["eks", "asg-", "aks-", "gke-", "plan", "runbook", "none"].iter().any(|own| name.starts_with(own))
+    };
     for entry in CATALOG.iter().filter(|strategy| !own_plane(&strategy.entry.name)) {
         let name = entry.entry.name;
         let outcome = outcome(name, &managed);

@@ -124,6 +124,67 @@ fn gardener_replaces_nodes_of_all_pools_at_once_and_none_for_a_patch_version() {
     assert_eq!(steps_in_phase(&patch, "draining").count(), 0);
 }
 
+/// Source: gardener/gardener `extensions/pkg/controller/worker/machines.go`, `DistributePositiveIntOrPercent`.
+#[test]
+fn gardener_divides_the_surge_among_zones_and_rolls_them_at_once() {
+    for (surge, zones, surged, unprepared) in [("1", 3, 2, 2), ("3", 3, 6, 0), ("'10%'", 3, 6, 0), ("1", 1, 6, 0)] {
+        let settings = [format!("strategy.max_surge={surge}"), format!("node_pool.workers.zones={zones}")];
+        let outcome = run_strategy("gardener-mcm", 6, "", &[&settings[0], &settings[1]]);
+        assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+        let surges: Vec<_> = steps_in_phase(&outcome, "surge-wait").collect();
+        let early = steps_in_phase(&outcome, "draining").filter(|drain| drain.start_s < surges[0].start_s + 1.0);
+        assert_eq!((surges.len(), early.count()), (surged, unprepared), "{settings:?}");
+    }
+}
+
+/// Source: gardener/machine-controller-manager `pkg/controller/deployment_util.go`, `NewISNewReplicas`.
+#[test]
+fn gardener_launches_a_replacement_while_it_drains_a_zone_without_surge() {
+    let settings = ["node_pool.workers.zones=3", "app.web.replicas=3", "app.web.spread=one-per-host"];
+    let outcome = run_strategy("gardener-mcm", 3, "", &settings);
+    assert_eq!(outcome.verdict, Verdict::Holds, "{:?}", outcome.reasons);
+}
+
+#[test]
+fn a_restarted_tool_keeps_a_surge_node_for_its_own_zone() {
+    let store = "[app.store]\nkind = 'StatefulSet'\nreplicas = 6\nspread = 'one-per-host'\nvolume = {}\n\
+                 pdb.max_unavailable = 1\n[[fault]]\nkind = 'orchestrator-crash'\nat = 'workers-1:transition'\n";
+    let outcome = run_strategy("gke-surge", 6, store, &["node_pool.workers.zones=3"]);
+    assert_eq!(outcome.verdict, Verdict::Holds, "{:?}", outcome.reasons);
+}
+
+/// When each worker was terminated, in seconds and in order.
+fn terminations(outcome: &Outcome) -> Vec<f64> {
+    let workers = steps_in_phase(outcome, "transition").filter(|step| step.unit.starts_with("workers"));
+    workers.map(|step| step.start_s).collect()
+}
+
+/// Source: Amazon EC2 Auto Scaling user guide, "How an instance refresh works in an Auto Scaling group".
+#[test]
+fn an_instance_refresh_drains_only_with_the_handler_and_waits_for_the_warm_up() {
+    let bare = run_strategy("asg-instance-refresh", 4, "", &["strategy.min_healthy_percentage=50"]);
+    assert_eq!((bare.verdict, steps_in_phase(&bare, "draining").count()), (Verdict::Refuted, 0));
+    let times = terminations(&bare);
+    assert_eq!(times.iter().map(|time| (time - times[0]).round()).collect::<Vec<_>>(), [0.0, 0.0, 300.0, 300.0]);
+
+    let handler = "strategy.termination_handler=true";
+    let drained = run_strategy("asg-instance-refresh", 4, "", &[handler]);
+    let starts: Vec<_> = steps_in_phase(&drained, "draining").map(|step| step.start_s).collect();
+    assert_eq!((drained.verdict, (starts[1] - starts[0]).round()), (Verdict::Holds, 300.0));
+
+    let launched_first = run_strategy("asg-instance-refresh", 4, "", &[handler, "strategy.min_healthy_percentage=100"]);
+    let first_drain = steps_in_phase(&launched_first, "draining").next().expect("a drain").start_s;
+    assert_eq!((first_drain - starts[0]).round(), 300.0);
+}
+
+/// Source: aws/aws-node-termination-handler `README.md`: the lifecycle hook's heartbeat timeout.
+#[test]
+fn an_instance_refresh_terminates_a_blocked_node_after_the_heartbeat_timeout() {
+    let outcome = run_strategy("asg-instance-refresh", 3, UNEVICTABLE_POD, &["strategy.termination_handler=true"]);
+    let lengths = steps_in_phase(&outcome, "draining").filter_map(|step| Some(step.end_s? - step.start_s));
+    assert_eq!((outcome.upgrade.result, lengths.fold(0.0, f64::max).round()), (UpgradeResult::Completed, 300.0));
+}
+
 /// Source: rancher/system-upgrade-controller `pkg/upgrade/handle_upgrade.go`: the window is checked only while
 /// `Status.Applying` is empty.
 #[test]

@@ -143,6 +143,8 @@ pub static ALL: &[BuiltinScenario] = files![
     "strategies/aks-blue-green-worst",
     "strategies/aks-rolling-best",
     "strategies/aks-rolling-worst",
+    "strategies/asg-instance-refresh-best",
+    "strategies/asg-instance-refresh-worst",
     "strategies/big-bang-worst",
     "strategies/blue-green-manual-best",
     "strategies/blue-green-manual-worst",

@@ -273,7 +273,7 @@ mod tests {
     use crate::scenario::loading::load::{Scenario, parse_from};
     use crate::scenario::loading::problems::ScenarioError;
 
-    const VALUES: [&str; 9] = ["2", "3", "true", "false", "'20m'", "'10m'", "'2h'", "'50%'", "'25%'"];
+    const VALUES: [&str; 11] = ["2", "3", "110", "120", "true", "false", "'20m'", "'10m'", "'2h'", "'50%'", "'25%'"];
 
     /// A scenario whose two node pools have these `strategy` tables.
     fn parse(source: WorkloadSource, tool: &str, pools: [&str; 2], sets: &[String]) -> Result<Scenario, ScenarioError> {

@@ -13,7 +13,8 @@ use std::collections::VecDeque;
 use super::arrival::{InstanceRef, UpgradeGroup};
 use super::condition::HealthCheckScope;
 use super::health_check::RunningHealthCheck;
-use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade, NodeUpgradeFailure};
+use super::node_context::NodeGroupUpgradeContext;
+use super::node_upgrade::{NodeUpgrade, NodeUpgradeFailure};
 use super::options::ToolOptions;
 use super::plan::*;
 use super::rollback_steps;
@@ -216,6 +217,7 @@ impl NodeGroupUpgrade {
             group_size: self.initial_size,
             is_quorum_guard_held: false,
             leftover_surge_nodes: &mut self.leftover_surge_nodes,
+            pending_nodes: &self.pending_nodes,
             lockstep_step_index: None,
         };
         (&mut self.running_node_upgrades, context)
@@ -339,9 +341,11 @@ impl NodeGroupUpgrade {
         }
         // Exempt the new nodes from the cloud provider's zone rebalancing if they do not join the old node group: a
         // blue-green upgrade puts them in a second group, and Karpenter launches them without one.
+        let is_separate =
+            stage.finish.contains(&FinalStep::RetireOld) || self.options.honored_annotations.is_karpenter();
         if let UpgradeGroup::Workers(pool) = self.group
             && turn.seen.spec.pools[pool].group.rebalance
-            && (stage.finish.contains(&FinalStep::RetireOld) || self.options.honored_annotations.is_karpenter())
+            && (is_separate || self.options.keeps_zones)
         {
             turn.give(Command::SeparateGroup(pool));
         }

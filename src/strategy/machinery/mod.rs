@@ -19,6 +19,7 @@ mod draining;
 mod group;
 mod health_check;
 mod kubeadm;
+mod node_context;
 pub(super) mod node_upgrade;
 pub(super) mod options;
 mod order;

@@ -11,18 +11,15 @@ use super::condition::{HealthCheckScope, free_ordinal, launched_instance_count};
 use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
 use super::kubeadm::KubeadmUpgrade;
-use super::options::ToolOptions;
-use super::plan::{Amount, Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
+use super::node_context::NodeGroupUpgradeContext;
+use super::plan::{Amount, Drain, ErrorAction, ErrorClass, Gate, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
-use super::surge::Partition;
-use super::surge::surge_limit;
 use crate::base::{Collect, Name, Span, Time};
 use crate::strategy::actor::turn::ActorTurn;
 use crate::strategy::actor::wait::Poll;
 use crate::strategy::drain::settings::DrainSettings;
 use crate::world::ids::NodeId;
-use crate::world::ids::ZoneId;
 use crate::world::messages::command::{Command, NodeProcess};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
@@ -44,44 +41,14 @@ impl NodeUpgradeFailure {
     }
 }
 
-/// State shared by the concurrent node upgrades of one group.
-pub(super) struct NodeGroupUpgradeContext<'a> {
-    pub(super) group: UpgradeGroup,
-    pub(super) stage: &'a Stage,
-    pub(super) options: &'a ToolOptions,
-    /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
-    pub(super) group_drain_timeout_start: Option<Time>,
-    pub(super) on_error: &'a OnError,
-    /// The zero-based positions in the node group for which new instances have already been requested.
-    pub(super) claimed_slots: &'a mut Vec<u32>,
-    pub(super) surge_nodes: &'a [InstanceRef],
-    /// The zone of each node upgrade in progress that has launched a replacement ahead of removing the old node.
-    pub(super) surged_zones: Vec<ZoneId>,
-    /// Size of the node group when its upgrade started.
-    pub(super) group_size: usize,
-    /// Whether an unfinished control-plane node upgrade has passed [`Step::QuorumGuard`], so others must wait there.
-    pub(super) is_quorum_guard_held: bool,
-    /// Surge nodes that the upgrade tool launched but did not use before it was interrupted.
-    pub(super) leftover_surge_nodes: &'a mut Vec<NodeId>,
-    /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
-    pub(super) lockstep_step_index: Option<usize>,
-}
-
-impl NodeGroupUpgradeContext<'_> {
-    fn is_surge_full(&self, most: Amount, node: NodeId, turn: &ActorTurn<'_, '_>) -> bool {
-        let limit = surge_limit(self.stage, self.group, self.group_size, turn);
-        let partition = Partition::of(node, self.options, turn.seen);
-        let surged = self.surged_zones.iter().filter(|zone| partition.has(**zone)).count();
-        surged >= partition.share(most, self.group_size) || self.surged_zones.len() >= limit
-    }
-}
-
 #[derive(Clone, Debug)]
 pub(super) struct NodeUpgrade {
     node: NodeId,
     /// The instance that the steps currently apply to: the original or its replacement.
     instance: InstanceRef,
     replacement: Option<InstanceRef>,
+    /// Whether the replacement was launched although the surge was used up, so that nothing waits for it.
+    is_beyond_surge: bool,
     skips_replacement: bool,
     holds_quorum_guard: bool,
     /// Whether the instance's deletion is already handled: this upgrade deleted it, or has reported that something else
@@ -131,6 +98,7 @@ impl NodeUpgrade {
             node,
             instance: InstanceRef::Here(node),
             replacement: None,
+            is_beyond_surge: false,
             skips_replacement: false,
             holds_quorum_guard: false,
             is_instance_deleted: false,
@@ -162,7 +130,7 @@ impl NodeUpgrade {
         std::iter::once(self.node).chain(own)
     }
     pub(super) fn has_surge_node(&self) -> bool {
-        self.replacement.is_some()
+        self.replacement.is_some() && !self.is_beyond_surge
     }
     /// Removes the node without a replacement: the steps that launch or await one are skipped.
     pub(super) fn skip_replacement(&mut self) {
@@ -173,7 +141,7 @@ impl NodeUpgrade {
     }
     /// Whether the node is yet to be removed from its group, which then launches nothing in its place.
     pub(super) fn will_retire_node(&self) -> bool {
-        self.instance == InstanceRef::Here(self.node) && (self.skips_replacement || self.has_surge_node())
+        self.instance == InstanceRef::Here(self.node) && (self.skips_replacement || self.replacement.is_some())
     }
     pub(super) fn result(&self) -> Option<&Result<(), NodeUpgradeFailure>> {
         self.result.as_ref()
@@ -288,14 +256,7 @@ impl NodeUpgrade {
         let current = self.instance.node(turn.seen).unwrap_or(self.node);
         match step {
             Step::Surge { .. } | Step::Gate(_) if self.skips_replacement => None,
-            Step::Surge { most, until } => {
-                if self.replacement.is_none() && ctx.is_surge_full(*most, self.node, turn) {
-                    return None;
-                }
-                self.enter_phase(Some(StepPhase::SurgeWait), turn);
-                self.launch_replacement(ctx, turn);
-                Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, now)))
-            }
+            Step::Surge { most, until } => self.surge(*most, until, ctx, turn),
             Step::Taint => Some(self.send_phase_command(StepPhase::Premarked, Command::TaintForUpdate(current), turn)),
             Step::Untaint => Some(NodeStepState::AwaitingResponse(turn.give(Command::UntaintForUpdate(current)))),
             Step::Cordon => Some(self.send_phase_command(StepPhase::Cordoned, Command::Cordon(current), turn)),
@@ -375,10 +336,29 @@ impl NodeUpgrade {
         NodeStepState::AwaitingResponse(turn.give(command))
     }
 
+    fn surge(
+        &mut self,
+        most: Amount,
+        until: &Gate,
+        ctx: &mut NodeGroupUpgradeContext<'_>,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> Option<NodeStepState> {
+        if !self.has_surge_node() && ctx.is_surge_full(most, self.node, turn) {
+            if ctx.options.launches_with_drain {
+                self.is_beyond_surge = true;
+                self.launch_replacement(ctx, turn);
+            }
+            return None;
+        }
+        self.enter_phase(Some(StepPhase::SurgeWait), turn);
+        self.launch_replacement(ctx, turn);
+        Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(until, turn.now())))
+    }
+
     /// Launches this node's replacement, or reuses a leftover surge node. Does nothing if the node already has a
     /// replacement.
     fn launch_replacement(&mut self, ctx: &mut NodeGroupUpgradeContext<'_>, turn: &mut ActorTurn<'_, '_>) {
-        self.replacement = self.replacement.or_else(|| ctx.leftover_surge_nodes.pop().map(InstanceRef::Here));
+        self.replacement = self.replacement.or_else(|| ctx.take_leftover(self.node, turn).map(InstanceRef::Here));
         if self.replacement.is_some() {
             return;
         }

@@ -31,6 +31,10 @@ pub struct ToolOptions {
     pub(super) zone_by_zone: bool,
     /// Whether each zone rolls by itself, with its share of a [`Concurrency::Surge`](super::Concurrency::Surge).
     pub(super) divides_among_zones: bool,
+    /// Whether a node that gets no surge node has its replacement launched before its drain, without a wait.
+    pub(super) launches_with_drain: bool,
+    /// Whether the node group does not rebalance its zones while old nodes remain.
+    pub(super) keeps_zones: bool,
     /// Whether the soak of a batch counts from its start rather than from its end.
     pub(super) soaks_from_start: bool,
     /// How `FinalStep::RetireOld` first removes the pods that are still on the old nodes.
@@ -51,6 +55,8 @@ impl ToolOptions {
         runs_kubeadm: false,
         zone_by_zone: false,
         divides_among_zones: false,
+        launches_with_drain: false,
+        keeps_zones: false,
         soaks_from_start: false,
         final_drain: None,
         uses_spare_room: false,

@@ -207,6 +207,16 @@ impl PlanExecutor {
         self.with_options(|options| options.divides_among_zones = true)
     }
 
+    /// Launches the replacement of a node that gets no surge node as its drain starts, and not once it has stopped.
+    pub(in crate::strategy) fn launching_with_drain(self) -> Self {
+        self.with_options(|options| options.launches_with_drain = true)
+    }
+
+    /// Suspends the zone rebalancing of each node group while it has old nodes.
+    pub(in crate::strategy) fn keeping_zones(self) -> Self {
+        self.with_options(|options| options.keeps_zones = true)
+    }
+
     /// Counts the soak of each batch from its start.
     pub(in crate::strategy) fn soaking_from_start(self) -> Self {
         self.with_options(|options| options.soaks_from_start = true)

@@ -1,9 +1,12 @@
 //! Applies the steps of one `kubeadm upgrade` command to one node, outside an upgrade plan.
 
+use std::collections::VecDeque;
+
 use std::sync::Arc;
 
 use super::arrival::UpgradeGroup;
-use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade};
+use super::node_context::NodeGroupUpgradeContext;
+use super::node_upgrade::NodeUpgrade;
 use super::options::ToolOptions;
 use super::plan::{Groups, Stage, Step};
 use crate::base::Time;
@@ -41,6 +44,7 @@ impl SingleNodeStepRunner {
             group_size: 1,
             is_quorum_guard_held: false,
             leftover_surge_nodes: &mut Vec::new(),
+            pending_nodes: &VecDeque::new(),
             lockstep_step_index: None,
         };
         self.upgrade.run_steps_until_blocked(&stage.steps, &mut context, turn);

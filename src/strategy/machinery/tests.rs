@@ -298,6 +298,7 @@ fn a_tool_restarted_after_a_crash_at_any_time_ends_with_the_same_node_count() {
         "talos-os",
         "openshift-mco",
         "gardener-mcm",
+        "asg-instance-refresh",
         "kured",
     ];
     for name in names {
@@ -381,7 +382,7 @@ proptest! {
         events in prop::collection::vec(any_external_event(), 0..8),
         name in prop::sample::select(vec![
             "kubeadm", "cluster-api", "gke-surge", "eks-managed", "aks-rolling", "karpenter-drift", "talos-os",
-            "openshift-mco", "gardener-mcm", "canary-pool",
+            "openshift-mco", "gardener-mcm", "canary-pool", "asg-instance-refresh",
         ]),
     ) {
         let transcript = |poll_every_tick| run_with_injected_events_and_get_log(&events, name, poll_every_tick);

@@ -60,8 +60,9 @@ static CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               Auto Scaling checks only the instance, and never whether its node is Ready. Nor does it drain a node. \
               With `termination_handler`, a lifecycle hook holds the instance while aws-node-termination-handler \
               drains it. After `heartbeat_timeout`, the instance is terminated with the pods that remain.\n\n\
-              Not simulated: checkpoints, alarms, load balancers that are attached to the group, and waiting for a \
-              launch that the cloud refuses. The order of the instances is not documented, and is random here.",
+              Not simulated: checkpoints, alarms, zone rebalancing, load balancers that are attached to the group, \
+              and waiting for a launch that the cloud refuses. The order of the instances is not documented, and is \
+              random here.",
     settings: SETTINGS,
     sources: &[
         "Amazon EC2 Auto Scaling user guide, \"How an instance refresh works in an Auto Scaling group\"",
@@ -136,7 +137,8 @@ fn executor(values: &SettingValues) -> PlanExecutor {
         ..Stage::of("Auto Scaling groups", Groups::Workers, steps(values))
     };
     let plane = reverting_control_plane(values.get(CONTROL_PLANE_TIMEOUT));
-    PlanExecutor::new(Plan::of(values.get(START_DELAY), vec![plane, groups])).soaking_from_start()
+    let executor = PlanExecutor::new(Plan::of(values.get(START_DELAY), vec![plane, groups]));
+    executor.soaking_from_start().launching_with_drain().keeping_zones()
 }
 
 fn steps(values: &SettingValues) -> Vec<Step> {
@@ -144,12 +146,8 @@ fn steps(values: &SettingValues) -> Vec<Step> {
         WHOLE => Amount::count(u32::MAX),
         _ => Amount::down(IntOrPercent::Percent(values.get(MAX_HEALTHY) - WHOLE)),
     };
-    let launched = Gate::of(Vec::new(), WATCH_POLL);
-    let warmed_up = Gate { times: 2, again: values.get(INSTANCE_WARMUP), ..launched.clone() };
-    let mut steps = vec![
-        Step::Surge { most: launched_first, until: warmed_up },
-        Step::Surge { most: Amount::count(u32::MAX), until: launched },
-    ];
+    let warmed_up = Gate { times: 2, again: values.get(INSTANCE_WARMUP), ..Gate::of(Vec::new(), WATCH_POLL) };
+    let mut steps = vec![Step::Surge { most: launched_first, until: warmed_up }];
     if values.get(TERMINATION_HANDLER) {
         let timeout = Some(values.get(HEARTBEAT_TIMEOUT));
         let how = DrainSettings { timeout, attempts: Some(HANDLER_ATTEMPTS), ..DrainSettings::new() };

@@ -61,7 +61,7 @@ static GARDENER_MCM_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          patch upgrade replaces no nodes: each node's agent installs the new kubelet within five minutes.\n\nA minor \
          version upgrade replaces all nodes, in all worker pools and zones in parallel. `max_surge` and \
          `max_unavailable` are divided among a pool's zones, so a surge of 1 goes to the first zone. A zone that gets \
-         neither drains one node at a time, before its replacement exists. Old nodes get a PreferNoSchedule \
+         neither drains one node at a time, while its replacement starts. Old nodes get a PreferNoSchedule \
          taint. A zone's surge Machines are created first; one that is not Ready within \
          `machine_creation_timeout` is replaced. An old node is then cordoned and drained, and rejected evictions \
          are retried every 20 s. After `max_evict_retries` retries, or when `machine_drain_timeout` expires, the \
@@ -121,7 +121,9 @@ settings! { static GARDENER_MCM_SETTINGS = [
 ]}
 
 fn executor(values: &SettingValues) -> PlanExecutor {
-    PlanExecutor::new(gardener_upgrade_plan(values)).divided_among_zones()
+    // A Machine leaves its set's replicas before it is drained, so the new set grows at once. Source:
+    // machine-controller-manager pkg/controller/deployment_util.go, NewISNewReplicas.
+    PlanExecutor::new(gardener_upgrade_plan(values)).divided_among_zones().launching_with_drain()
 }
 
 fn gardener_upgrade_plan(values: &SettingValues) -> Plan {
