@@ -15,7 +15,7 @@ use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem};
 use crate::search::fault_harm::risk::{Risk, StoredRisk};
 use crate::search::fixes::search::{CandidateFixWithResults, FixSearch};
 use crate::search::fixes::trials::{MultiSeedResults, ScenarioFixStep};
-use crate::search::options::InjectionCoverage::Classes;
+use crate::search::options::InjectionCoverage;
 use crate::search::options::proof::ProveOptions;
 use crate::search::runs::batch::SearchFailure;
 use crate::search::runs::progress::SearchStage;
@@ -166,11 +166,16 @@ impl FixSearch<'_, '_> {
         options: &ProveOptions,
     ) -> Result<Diagnosed, SearchFailure> {
         self.runner.report_progress(&SearchStage::ProvingFixes, 0, 0);
-        self.diagnose_under_faults(&state.scenario, options)
+        self.diagnose_under_faults(&state.scenario, options, InjectionCoverage::Classes)
     }
 
-    fn diagnose_under_faults(&self, scenario: &Scenario, options: &ProveOptions) -> Result<Diagnosed, SearchFailure> {
-        let mut proof = flaws::search_flaws(scenario, options, Classes, self.runner.exec_options())?;
+    fn diagnose_under_faults(
+        &self,
+        scenario: &Scenario,
+        options: &ProveOptions,
+        coverage: InjectionCoverage,
+    ) -> Result<Diagnosed, SearchFailure> {
+        let mut proof = flaws::search_flaws(scenario, options, coverage, self.runner.exec_options())?;
         let problems = flaws::diagnose_flaws(scenario, options, &mut proof, self.runner.stop_flag())?;
         Ok(Diagnosed { proof, problems })
     }
@@ -182,7 +187,8 @@ impl FixSearch<'_, '_> {
             return Ok(Vec::new());
         }
         let options = flaws::quick_proof_options(self.fault_kinds.clone());
-        Ok(self.diagnose_under_faults(scenario, &options)?.problems().cloned().collect_vec())
+        let screened = self.diagnose_under_faults(scenario, &options, InjectionCoverage::Screening)?;
+        Ok(screened.problems().cloned().collect_vec())
     }
 
     /// Adds to `advice` the verdict under one injected fault, and the problems that remain under it.

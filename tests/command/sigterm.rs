@@ -34,8 +34,7 @@ fn behaviour_under(options: &ImportOptions, metadata: &str, pod: &str) -> OnSigt
 fn a_stop_signal_counts_only_if_an_api_server_kept_it() {
     let pod = "containers: [{name: web, image: shop/web, command: [nginx], lifecycle: {stopSignal: SIGQUIT}}]";
     assert_eq!([behaviour_with("", pod), behaviour_with("uid: a", pod)], [Exit, CloseIdle]);
-    let mut from_1_38 = ImportOptions::default();
-    from_1_38.to = Some("1.39".to_owned());
+    let from_1_38 = ImportOptions { to: Some("1.39".to_owned()), ..ImportOptions::default() };
     assert_eq!(behaviour_under(&from_1_38, "", pod), CloseIdle);
 }
 

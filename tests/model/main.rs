@@ -36,6 +36,7 @@ mod exemptions;
 mod faults;
 mod fidelity;
 mod findings;
+mod flaw_fixes;
 mod focus;
 mod hidden_risks;
 mod import;

@@ -6,7 +6,7 @@ use rollproof::internals::{Fact, Trace};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::common::{run, run_traced};
+use crate::common::run_traced;
 use crate::recorded_drains::{self, Drain};
 
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=3;
@@ -89,7 +89,7 @@ fn pods_fail_to_pull_and_come_back_as_the_real_ones_did() {
 #[test]
 fn a_need_is_blamed_for_exactly_the_workloads_that_did_not_come_back() {
     for drain in recorded() {
-        let outcome = run(&drain.scenario(), 1);
+        let outcome = drain.scenario().run(1).expect("a run");
         for (app, real) in &drain.real.workloads {
             let cause = if app == "registry" { "need-cycle" } else { "need-down" };
             let is_blamed = outcome.findings.iter().any(|it| it.workload.as_ref() == Some(app) && it.cause == cause);

@@ -100,7 +100,10 @@ impl<'a> SingleFaultSearchContext<'a> {
         }
         let injection_points = trace.map(|trace| InjectionTimes::of(scenario, &outcome, &trace)).unwrap_or_default();
         let injections = injection_points.count() * targeted_faults.len() as u64;
-        let size = size(injections, outcome.events);
+        let size = match (size(injections, outcome.events), inputs.coverage) {
+            (SearchSize::Small, InjectionCoverage::Screening) => SearchSize::Medium,
+            (size, _) => size,
+        };
         let granularity = match size {
             SearchSize::Large => RecoveryCheckGranularity::WorkloadRedundancy,
             SearchSize::Small | SearchSize::Medium => RecoveryCheckGranularity::PodsPerNode,
@@ -109,7 +112,9 @@ impl<'a> SingleFaultSearchContext<'a> {
         let record = || FaultFreeReference::record_fault_free_run(scenario, ENUMERATED_SEED, granularity, options);
         let (max_injections, fault_free_health) = match inputs.coverage {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
-            InjectionCoverage::Classes => (MAX_CANDIDATE_FAULT_INJECTIONS, catch_enumerated_failure(record)?),
+            InjectionCoverage::Classes | InjectionCoverage::Screening => {
+                (MAX_CANDIDATE_FAULT_INJECTIONS, catch_enumerated_failure(record)?)
+            }
         };
         let events = injections.min(max_injections).saturating_mul(outcome.events);
         Ok(SingleFaultSearchContext {

@@ -68,7 +68,7 @@ pub(in crate::prove) fn search_fault_pairs(
     let scenario = inputs.scenario;
     let record = || FaultFreeReference::of(scenario, ENUMERATED_SEED);
     let reference = match inputs.coverage {
-        InjectionCoverage::Classes => catch_enumerated_failure(record)?,
+        InjectionCoverage::Classes | InjectionCoverage::Screening => catch_enumerated_failure(record)?,
         InjectionCoverage::Every => None,
     };
     let search = FaultPairSearch { inputs, reference };

@@ -48,7 +48,7 @@ impl SingleFaultSearch {
             kind_target_pairs: context.inputs.targeted_faults.len() as u64,
             every: context.stride,
             tally,
-            skipped: (context.inputs.coverage == InjectionCoverage::Classes).then_some(skipped),
+            skipped: (context.inputs.coverage != InjectionCoverage::Every).then_some(skipped),
             complete,
         }
     }

@@ -119,6 +119,10 @@ fn problem_explaining_flaw(
     let kubelets_lost_api = flaw.control_plane
         && problem.evidence.unready.as_ref().is_some_and(UnreadyPeriod::was_readiness_failure_only)
         && problem.subject.workload().is_some_and(avoids_control_plane);
+    // A crash of the tool stops no pod, but it can leave an API server without its etcd member.
+    let has_stranded_kubelets = aims_at(flaw, FaultTargetKind::Plan)
+        && !index.scenario.spec.control_plane.managed
+        && has(&[RootCause::InjectedFault]);
     let stops_early = has(&[RootCause::ShortPreStop, RootCause::ShortLameduck]);
     let is_overridden = has(&[RootCause::DrainOverridden]);
     let is_of_quorum = problem.evidence.quorum_loss.is_some()
@@ -127,7 +131,7 @@ fn problem_explaining_flaw(
     // failed requests. Those go from the most specific cause to the general one for the kind of harm.
     let overriding_cause = match example.measure {
         _ if is_of_quorum && has(&[RootCause::PdbBypassed, RootCause::Preempted]) => None,
-        _ if is_of_quorum && is_zonal(flaw) => Some(RootCause::QuorumZones),
+        _ if is_of_quorum && aims_at(flaw, FaultTargetKind::Zone) => Some(RootCause::QuorumZones),
         _ if is_overridden && !(is_of_quorum && lacks_members(flaw, &problem, index)) => {
             Some(RootCause::DrainOverridden)
         }
@@ -135,7 +139,7 @@ fn problem_explaining_flaw(
         HarmMetric::Invariant if has(&[RootCause::EtcdZones, RootCause::EtcdHalfRestarted]) => None,
         HarmMetric::Invariant if example.invariant == invariants::ETCD_QUORUM => Some(RootCause::NoSpareEtcdMember),
         HarmMetric::Invariant => None,
-        _ if kubelets_lost_api => Some(RootCause::KubeletsOnFailedApiServer),
+        _ if kubelets_lost_api || has_stranded_kubelets => Some(RootCause::KubeletsOnFailedApiServer),
         _ if has(&[RootCause::SingleReplica, RootCause::PdbBypassed, RootCause::Preempted]) => None,
         _ if problem.causes.first() == Some(&RootCause::StalePdbStatus) => None,
         _ if flaw.control_plane && has(&[RootCause::NoPreStop, RootCause::ShortPreStop, RootCause::ShortLameduck]) => {
@@ -169,10 +173,10 @@ fn lacks_members(flaw: &Risk, problem: &DiagnosedProblem, index: &ScenarioIndex<
     tolerated.is_some_and(|members| members <= flaw.faults)
 }
 
-/// Whether a fault of the flaw's worst run affects a whole zone.
-fn is_zonal(flaw: &Risk) -> bool {
+/// Whether a fault of the flaw's worst run has this kind of target.
+fn aims_at(flaw: &Risk, target: FaultTargetKind) -> bool {
     let mut kinds = flaw.example.faults.iter().flatten().filter(|(key, _)| key == "kind");
-    kinds.any(|(_, name)| catalog::find(name.trim_matches('"')).is_ok_and(|kind| kind.aim == FaultTargetKind::Zone))
+    kinds.any(|(_, name)| catalog::find(name.trim_matches('"')).is_ok_and(|kind| kind.aim == target))
 }
 
 /// What the flaws of a group share.

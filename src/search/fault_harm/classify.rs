@@ -409,7 +409,7 @@ impl HarmClassifier {
             }
         }
         let mut has_eviction = false;
-        for excess in unexplained(&replayed).filter(|it| is_evicted_meanwhile(run, it.worst_in(&without_upgrade))) {
+        for excess in unexplained(&replayed).filter(|it| is_evicted_meanwhile(run, it, it.worst_in(&without_upgrade))) {
             for trial in controls.fresh_runs(excess.app, faults) {
                 if self.exceeds_controls(&excess, &replayed)
                     && let Some(measured) = controls.simulate_extra(trial.with_eviction(), faults, stop)?
@@ -471,11 +471,13 @@ impl HarmClassifier {
     }
 }
 
-/// Whether the only fault hit a pod that began to terminate before its `ordinary` harm would have ended.
-fn is_evicted_meanwhile(run: RunToClassify<'_>, ordinary: Span) -> bool {
-    let [(_, injected)] = run.faults else { return false };
-    let deleted = run.outcome.impact.hit_pod_deleted;
-    !ordinary.is_zero() && deleted.is_some_and(|at| at <= *injected + with_tolerance(ordinary))
+/// Whether the only fault hit a pod that began to terminate before its `ordinary` harm would have ended, or just before
+/// the harm of this run.
+fn is_evicted_meanwhile(run: RunToClassify<'_>, excess: &HarmBeyondNoUpgradeRuns, ordinary: Span) -> bool {
+    let impact = &run.outcome.impact;
+    let ([(_, injected)], Some(deleted)) = (run.faults, impact.hit_pod_deleted) else { return false };
+    let precedes_harm = (deleted..=deleted + with_tolerance(excess.observed)).contains(&impact.at_risk_until);
+    precedes_harm || !ordinary.is_zero() && deleted <= *injected + with_tolerance(ordinary)
 }
 
 /// Zero if `invariant` is not about a quorum. Among several applications, the longest time counts.

@@ -15,6 +15,8 @@ pub enum InjectionCoverage {
     /// Skip most fault injections that are equivalent to others, and stop each run once the cluster has recovered. A
     /// random sample is still run to the end, as a cross-check.
     Classes,
+    /// As `Classes`, but skip equivalent injections even if there are only a few. For a search that a proof follows.
+    Screening,
     /// Run every fault injection to the end of the upgrade.
     Every,
 }

@@ -273,6 +273,14 @@ impl ScenarioIndex<'_> {
             .with_best_practice_changes(self.redundancy_changes(app))
             .with_best_practice_changes(self.standalone_pdb_changes(app))
             .with_best_practice_changes(self.missing_best_practices(app))
+            .with_alternative(self.spare_replica_changes(app))
+    }
+
+    /// One more replica, if the PodDisruptionBudgets would then allow an eviction as they are.
+    fn spare_replica_changes(&self, app: AppId) -> Vec<SettingChange> {
+        let replicas = self.app(app).replicas.saturating_add(1);
+        let is_enough = self.pdbs(app).iter().all(|pdb| pdb.apps == [app] && pdb.rule.counts(replicas).evictable > 0);
+        if is_enough { self.one_more_replica_changes(app) } else { Vec::new() }
     }
 
     pub(super) fn one_more_replica_changes(&self, app: AppId) -> Vec<SettingChange> {

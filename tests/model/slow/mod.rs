@@ -1,5 +1,6 @@
 //! The modules that are slow as a whole. `cargo test-slow` runs them, with optimisation.
 
+mod advised_proofs;
 mod closed_forms;
 mod comparisons;
 mod coverage;
