@@ -1,6 +1,7 @@
 //! The harm of variants that stay within their limits, which ranks only if it is clearly greater than another's.
 
 use super::row::VariantResult;
+use crate::base::Ratio;
 use crate::base::{Collect, Span, VecMap};
 use crate::compare::ranking::{is_clearly_longer, is_clearly_worse};
 use crate::scenario::loading::load::Scenario;
@@ -16,6 +17,10 @@ pub(crate) struct Clients {
     limits_time_at_risk: bool,
     /// The mean downtime of each workload that has some, in seconds.
     downtimes: VecMap<ObjectName, f64>,
+    /// The variant's `max_lost`, if that is a number.
+    pub(crate) max_lost: Option<u64>,
+    /// The variant's `max_lost`, if that is a percentage.
+    pub(super) lost_share: Option<Ratio>,
 }
 
 /// A workload that has clearly more downtime in one variant than in another, with both figures in seconds.
@@ -37,8 +42,20 @@ impl Clients {
             let mean: &mut f64 = downtimes.entry(scenario.workload_object_name(app).clone()).or_default();
             *mean += downtime.as_secs_f64() / runs.len() as f64;
         }
-        Clients { rps: rps.max(1.0), limits_time_at_risk: has_limit, downtimes }
+        Clients {
+            rps: rps.max(1.0),
+            limits_time_at_risk: has_limit,
+            downtimes,
+            max_lost: max_lost_count(scenario),
+            lost_share: scenario.criteria.objective.max_lost_share,
+        }
     }
+}
+
+/// The limit on lost requests, unless the scenario gives it as a percentage.
+fn max_lost_count(scenario: &Scenario) -> Option<u64> {
+    let objective = &scenario.criteria.objective;
+    objective.max_lost.filter(|_| objective.max_lost_share.is_none())
 }
 
 impl VariantResult {

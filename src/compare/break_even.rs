@@ -116,7 +116,9 @@ pub(super) fn find(
 fn inner_values(range: &KeyRange) -> Vec<u32> {
     let [low, high] = range.ends;
     let at = |part: u64| rounded(range.unit, low + (u64::from(high - low) * part / PARTS) as u32);
-    Vec::from_iter((1..PARTS).map(at).filter(|value| low < *value && *value < high).collect_set())
+    // Zero often turns a limit off, so it says nothing about the values above it.
+    let values = (1..PARTS).map(at).chain([1]);
+    Vec::from_iter(values.filter(|value| low < *value && *value < high).collect_set())
 }
 
 fn rounded(unit: RangeUnit, value: u32) -> u32 {

@@ -127,6 +127,9 @@ pub struct Comparison {
     /// Whether each variant got its advised changes first.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub advised: bool,
+    /// The keys that no advised change could touch, apart from the strategy's name.
+    #[serde(skip)]
+    pub(crate) varied_keys: Vec<String>,
     /// The overrides that apply to all variants (`--set`).
     pub settings: Vec<String>,
     /// The component failure rate from which each variant's chance of harm is computed. `None` unless the variants were
@@ -217,8 +220,8 @@ impl Comparison {
 
     /// The `objective.max_lost` of all variants, if that is one number above zero.
     pub(crate) fn max_lost(&self) -> Option<u64> {
-        let first = self.rows.first()?.max_lost.filter(|limit| *limit > 0);
-        first.filter(|_| self.rows.iter().all(|row| row.max_lost == first))
+        let first = self.rows.first()?.clients.max_lost.filter(|limit| *limit > 0);
+        first.filter(|_| self.rows.iter().all(|row| row.clients.max_lost == first))
     }
 
     pub(crate) fn is_cut_short(&self) -> bool {
@@ -292,20 +295,21 @@ pub fn compare_seeds(
     setup: ComparisonSetup<'_>,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    let tuned = setup.advise.map(|options| tuning::tune(base, variants, options, exec)).transpose()?;
+    let varied_keys = setup.advise.map(|_| tuning::varied_keys(base, variants)).unwrap_or_default();
+    let tuned = setup.advise.map(|options| tuning::tune(variants, &varied_keys, options, exec)).transpose()?;
     let variants = tuned.as_deref().unwrap_or(variants);
     let mut runner = BatchRunner::new(exec)?;
     let surveyed = Surveyed::new(variants, setup.waive, &runner)?;
     let break_even = search_range(setup.range, variants, grid, &surveyed.surveys, &runner)?;
     let comparison = rank(base, &surveyed, grid, setup, &mut runner)?;
-    Ok(Comparison { break_even, advised: tuned.is_some(), ..comparison })
+    Ok(Comparison { break_even, advised: tuned.is_some(), varied_keys, ..comparison })
 }
 
 fn rank(
     base: &Scenario,
     Surveyed { variants, review, surveys }: &Surveyed,
     grid: &Grid,
-    ComparisonSetup { seeds, confidence, risk, .. }: ComparisonSetup<'_>,
+    ComparisonSetup { seeds, confidence, risk, range, .. }: ComparisonSetup<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<Comparison, SearchFailure> {
     let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, runner)?;
@@ -314,7 +318,8 @@ fn rank(
     cells.resize_with(variants.len(), Cell::default);
     let inputs = group_runs(variants, &cells, &all_runs, &fired);
     let mut rows = summarize(&inputs, surveys, risk, runner)?;
-    let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
+    let mut ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
+    ranking.no_winner = range.map(|_| NoWinner::Range).or(ranking.no_winner);
     let best = rows.first().and_then(|row| inputs.iter().position(|it| it.is_same_variant_as(row)));
     let scenario = best.map_or(base, |index| &variants[index].plan);
     if let Some(index) = best {
@@ -324,7 +329,7 @@ fn rank(
     let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, runner)).transpose()?;
     let ranked = with_variants(&rows, &inputs);
     let upsets = if ranking.no_winner.is_none() { upsets::find(&ranked, runner)? } else { Vec::new() };
-    let smallest_fit = ranking::smallest_fit(&rows).map(|row| row.name.clone());
+    let smallest_fit = ranking::smallest_fit(&rows).filter(|_| range.is_none()).map(|row| row.name.clone());
     Ok(Comparison {
         versions: common_versions(scenario, variants),
         rollbacks: variants.iter().filter_map(|variant| variant.plan.plan.rollback).collect_vec(),
@@ -351,6 +356,7 @@ fn rank(
         factors: grid.factors.clone(),
         break_even: Vec::new(),
         advised: false,
+        varied_keys: Vec::new(),
         settings: Vec::new(),
         failure_rate: risk.map(|options| options.failure_rate),
         fault_invariants: risk.and_then(|options| options.proof.invariants.clone()),

@@ -164,6 +164,8 @@ pub enum NoWinner {
     NoEffect,
     /// Only one of the leading variants restarts etcd, so their risks under faults cannot be compared.
     EtcdNotRestarted,
+    /// The variants are only the ends of a range. The result is in [`Comparison::break_even`](super::Comparison::break_even).
+    Range,
 }
 
 impl NoWinner {
@@ -180,6 +182,7 @@ impl NoWinner {
             NoWinner::DilutedLoss => "the top-ranked variant meets max_lost only by taking longer",
             NoWinner::OwnGap => "the top-ranked variant has a gap that others do not",
             NoWinner::NoEffect => "all variants have the same runs",
+            NoWinner::Range => "they are the ends of a range",
             NoWinner::EtcdNotRestarted => "only some of them restart etcd",
         }
     }
@@ -241,7 +244,7 @@ impl ComparedMetric {
     /// Compares two variants on this metric. Returns `Less` if `one` is better.
     fn compare_rows(self, one: &VariantResult, other: &VariantResult) -> Ordering {
         let by = |figure: fn(&VariantResult) -> f64| figure(one).total_cmp(&figure(other));
-        let by_shortfall = || one.shortfalls.contains(&self).cmp(&other.shortfalls.contains(&self));
+        let by_shortfall = || one.standing.shortfalls.contains(&self).cmp(&other.standing.shortfalls.contains(&self));
         match self {
             ComparedMetric::Loss | ComparedMetric::Exposure if self.is_allowed_in(one, other) => by_shortfall(),
             ComparedMetric::Refuted => {
@@ -252,7 +255,7 @@ impl ComparedMetric {
             ComparedMetric::Loss => by(|row| row.median(|run| to_nanos(run.expected_lost()))),
             ComparedMetric::KilledTasks => one.disruption.killed_tasks.cmp(&other.disruption.killed_tasks),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median),
-            ComparedMetric::Length => by(|row| row.ranked_s),
+            ComparedMetric::Length => by(|row| row.standing.ranked_s),
             ComparedMetric::PendingPods => one.disruption.pending_pods.cmp(&other.disruption.pending_pods),
             ComparedMetric::ExtraNodes => one.peak_extra_nodes.cmp(&other.peak_extra_nodes),
             ComparedMetric::RollbackTime => match one.rollback.zip(other.rollback) {
@@ -360,7 +363,7 @@ pub(super) fn rank_variants(
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
         (NoWinner::RiskNotMeasured, first.has_understated_risk()),
         (NoWinner::EtcdNotRestarted, rows.iter().any(|row| ranking.is_tied(row) && has_other_risks(first, row))),
-        (NoWinner::LessAvailable, !first.shortfalls.is_empty()),
+        (NoWinner::LessAvailable, !first.standing.shortfalls.is_empty()),
         (NoWinner::Tie, !ranking.ties.is_empty()),
         (NoWinner::NoEffect, rows.len() > 1 && ranking.no_effect.len() + 1 == rows.len()),
     ];
@@ -469,7 +472,7 @@ fn rank_durations(rows: &mut [VariantResult]) {
     };
     let durations = rows.iter().map(ranked).collect_vec();
     for (row, seconds) in rows.iter_mut().zip(durations) {
-        row.ranked_s = seconds;
+        row.standing.ranked_s = seconds;
     }
 }
 
@@ -477,7 +480,7 @@ fn mark_own_gaps(rows: &mut [VariantResult]) {
     let gaps = rows.iter().map(|row| row.open_gaps().map(str::to_owned).collect_set()).collect_vec();
     for row in rows {
         let is_own = |id: &String| gaps.iter().any(|other| !other.contains(id));
-        row.own_gaps = row.open_gaps().map(str::to_owned).filter(is_own).collect_vec();
+        row.standing.own_gaps = row.open_gaps().map(str::to_owned).filter(is_own).collect_vec();
     }
 }
 
@@ -490,7 +493,7 @@ fn mark_deficits(rows: &mut [VariantResult]) {
     };
     let marks = rows.iter().map(is_behind).collect_vec();
     for (row, is_behind) in rows.iter_mut().zip(marks) {
-        row.shortfalls.extend(is_behind.then_some(ComparedMetric::Loss));
+        row.standing.shortfalls.extend(is_behind.then_some(ComparedMetric::Loss));
     }
 }
 
@@ -505,8 +508,8 @@ fn mark_shortfalls(
         return;
     };
     for row in rows {
-        if downtime(row).is_some_and(|own| exceeds(own, least, margin)) && !row.shortfalls.contains(&metric) {
-            row.shortfalls.push(metric);
+        if downtime(row).is_some_and(|own| exceeds(own, least, margin)) && !row.standing.shortfalls.contains(&metric) {
+            row.standing.shortfalls.push(metric);
         }
     }
 }

@@ -136,9 +136,6 @@ pub struct VariantResult {
     pub exposed_s: MetricSpread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
     pub seconds: MetricSpread,
-    /// The median duration, or that of a variant which is not clearly faster.
-    #[serde(skip)]
-    pub(super) ranked_s: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) estimated_s: Option<DurationRange>,
     /// The median of each count.
@@ -198,20 +195,10 @@ pub struct VariantResult {
     /// For each setting that the comparison varies, the index of this variant's value.
     #[serde(skip)]
     pub(crate) levels: Vec<usize>,
-    /// The measures of availability in which another variant is clearly better.
     #[serde(skip)]
-    pub(crate) shortfalls: Vec<ComparedMetric>,
-    /// The ids of the variant's open gaps that another variant does not have.
+    pub(crate) standing: Standing,
     #[serde(skip)]
-    pub(crate) own_gaps: Vec<String>,
-    /// The variant's `max_lost`, if that is a number.
-    #[serde(skip)]
-    pub(crate) max_lost: Option<u64>,
-    /// The variant's `max_lost`, if that is a percentage.
-    #[serde(skip)]
-    pub(crate) lost_share: Option<Ratio>,
-    #[serde(skip)]
-    pub(super) clients: Clients,
+    pub(crate) clients: Clients,
     #[serde(skip)]
     pub(crate) policy: Policy,
     /// What was established without faults and, if requested, with one.
@@ -220,6 +207,17 @@ pub struct VariantResult {
     /// The variant's runs, starting with seed 1.
     #[serde(skip)]
     pub(crate) runs: Vec<RunMetrics>,
+}
+
+/// What the ranking has found by comparing a variant with the others.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Standing {
+    /// The measures of availability in which another variant is clearly better.
+    pub(crate) shortfalls: Vec<ComparedMetric>,
+    /// The ids of the variant's open gaps that another variant does not have.
+    pub(crate) own_gaps: Vec<String>,
+    /// The median duration, or that of a variant which is not clearly faster.
+    pub(super) ranked_s: f64,
 }
 
 /// The state in which an incomplete upgrade left the cluster.
@@ -313,11 +311,11 @@ impl VariantResult {
     /// Whether the variant could win, always completes, and is as available as any other.
     pub(crate) fn is_sound(&self) -> bool {
         let completes = self.upgraded_seeds() == self.runs.len() as u64;
-        self.could_win() && completes && self.shortfalls.is_empty() && !self.has_flaws()
+        self.could_win() && completes && self.standing.shortfalls.is_empty() && !self.has_flaws()
     }
 
     pub(crate) const fn has_own_gap(&self) -> bool {
-        !self.own_gaps.is_empty()
+        !self.standing.own_gaps.is_empty()
     }
 
     pub(crate) fn open_gaps(&self) -> impl Iterator<Item = &str> {
@@ -326,7 +324,7 @@ impl VariantResult {
 
     /// Whether the variant meets a percentage in `max_lost`, but would not with the fewer requests of `faster`.
     pub(crate) fn needs_more_traffic_than(&self, faster: &VariantResult) -> bool {
-        let Some(share) = self.lost_share else { return false };
+        let Some(share) = self.clients.lost_share else { return false };
         let allowed = |row: &VariantResult| row.median(|run| run.sent) * share.as_f64();
         let is_faster = faster.upgraded_seeds() > 0 && faster.seconds.median < self.seconds.median;
         is_faster && allowed(faster) < self.lost.median && self.lost.median <= allowed(self)

@@ -7,13 +7,13 @@ use super::Variant;
 use super::allowed::Clients;
 use super::duration::DurationRange;
 use super::row::{
-    FinalState, MEDIAN_QUANTILE, P95_QUANTILE, VariantResult, VariantRollback, collect_ascending, percentiles,
+    FinalState, MEDIAN_QUANTILE, P95_QUANTILE, Standing, VariantResult, VariantRollback, collect_ascending, percentiles,
 };
 use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::observe::chain::ChainLine;
 use crate::scenario::defaults::stress::Stress;
 use crate::scenario::grid::Cell;
-use crate::scenario::loading::load::{self, Scenario};
+use crate::scenario::loading::load;
 use crate::search::diagnosis::explain;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{SearchFailure, run_seed};
@@ -86,8 +86,6 @@ impl VariantRuns<'_> {
             max_duration_s: scenario.criteria.max_duration.map(Span::as_secs_f64),
             rollback: self.rollback(),
             ignores_rollback: self.ignores_rollback(),
-            max_lost: max_lost_count(scenario),
-            lost_share: scenario.criteria.objective.max_lost_share,
             clients: Clients::of(scenario, runs),
             policy: Policy::of(scenario),
             verdict: Verdict::Undecided,
@@ -107,15 +105,13 @@ impl VariantRuns<'_> {
             risk: None,
             final_state: self.first_incomplete_state(stop)?,
             sweep: histograms(runs),
-            ranked_s: f64::INFINITY,
             pareto_optimal: false,
             mechanism: self.explanation_lines(refuted, &described),
             pools: described.outcome.upgrade.pools,
             by_cause: self.losses_by_cause(),
             document: load::document(scenario),
             levels: self.grid_cell.levels.clone(),
-            shortfalls: Vec::new(),
-            own_gaps: Vec::new(),
+            standing: Standing::default(),
             runs: runs.to_vec(),
         })
     }
@@ -312,10 +308,4 @@ fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
     let parts = phases.iter().map(|(name, seconds)| (name.as_str(), *seconds)).collect_vec();
     let shares = format_largest_percentages(parts, MAX_LISTED_UPGRADE_PHASES);
     (!phases.is_empty()).then(|| format!("longest upgrade phases: {shares}"))
-}
-
-/// The limit on lost requests, unless the scenario gives it as a percentage.
-fn max_lost_count(scenario: &Scenario) -> Option<u64> {
-    let objective = &scenario.criteria.objective;
-    objective.max_lost.filter(|_| objective.max_lost_share.is_none())
 }

@@ -14,20 +14,22 @@ use crate::search::runs::batch::{ExecOptions, NoJournal, SearchFailure};
 use crate::search::runs::progress::SearchStage;
 
 const POOLS: &str = "node_pool";
+/// No fix changes the strategy itself.
+const STRATEGY_NAME: &str = "strategy.name";
 /// The most workloads or tables whose changes a summary names.
 const MAX_SUMMARIZED: usize = 3;
 
 /// The value of each key as TOML, by its path.
 type Settings = VecMap<String, String>;
 
-/// The variants with their advised changes. No key that one of them varies is changed in any.
+/// The variants with their advised changes. None of `varied_keys` is changed in any.
 pub(super) fn tune(
-    base: &Scenario,
     variants: &[Variant],
+    varied_keys: &[String],
     options: &AdviseOptions,
     exec: &ExecOptions<'_>,
 ) -> Result<Vec<Variant>, SearchFailure> {
-    let keep = options.keep.iter().cloned().chain(varied_keys(base, variants)).collect_vec();
+    let keep = [&options.keep, varied_keys].concat();
     let ExecOptions { jobs, progress, stop, is_out_of_time, .. } = *exec;
     let mut tuned = Vec::new();
     for variant in variants {
@@ -80,7 +82,7 @@ fn summary(advice: &Advice) -> String {
 
 /// The keys to which some variant gives another value than `base` does. Manifests are imported anew for each strategy,
 /// so such a variant is compared with the first of its own strategy instead.
-fn varied_keys(base: &Scenario, variants: &[Variant]) -> VecSet<String> {
+pub(super) fn varied_keys(base: &Scenario, variants: &[Variant]) -> Vec<String> {
     let mut varied = VecSet::new();
     for variant in variants {
         let has_same_tool = |other: &&Variant| other.plan.plan.strategy.name() == variant.plan.plan.strategy.name();
@@ -89,7 +91,7 @@ fn varied_keys(base: &Scenario, variants: &[Variant]) -> VecSet<String> {
         let changed = settings(&variant.plan).into_iter().filter(|(path, value)| reference.get(path) != Some(value));
         varied.extend(changed.map(|(path, _)| path));
     }
-    varied
+    varied.into_iter().filter(|path| path != STRATEGY_NAME).collect_vec()
 }
 
 fn settings(scenario: &Scenario) -> Settings {

@@ -113,7 +113,7 @@ pub(super) fn find_miss(
 fn may_lose_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
     let mut pairs = row.runs.iter().zip(&best.runs).take(MIN_CASES as usize);
     let is_behind = row.fails() || pairs.any(|(own, other)| is_ahead(other, own));
-    let is_available = row.shortfalls.iter().all(|metric| metric.is_of_requests());
+    let is_available = row.standing.shortfalls.iter().all(|metric| metric.is_of_requests());
     row.is_comparable() && is_available && is_behind && !row.has_flaws()
 }
 

@@ -37,6 +37,7 @@ mod kubectl;
 mod kubectl_apply;
 mod labs;
 mod leaks;
+mod limits;
 mod lost_share;
 mod measure;
 mod options;

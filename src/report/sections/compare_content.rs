@@ -100,7 +100,7 @@ impl VariantStatus {
         match self {
             VariantStatus::Winner if row.has_flaws() => "best, unsafe with one fault",
             VariantStatus::Winner => "recommended",
-            VariantStatus::Safe if !row.shortfalls.is_empty() => "less available",
+            VariantStatus::Safe if !row.standing.shortfalls.is_empty() => "less available",
             VariantStatus::Safe if row.expected_lost > 0.0 => "allowed loss",
             VariantStatus::Safe => "holds",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::result::outcome::DURATION]) => "too slow",

@@ -217,7 +217,7 @@ pub(crate) fn next_step(comparison: &Comparison) -> Option<&'static str> {
         }
         None if first.has_flaws() => "Fix the winner's flaw, or accept its chance.",
         None if !first.changes.is_empty() => "Make the winner's changes. Its scenario is in variants/ of the result.",
-        None => return None,
+        None | Some(NoWinner::Range) => return None,
         Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds, at least 6.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
         Some(NoWinner::NoEffect) => "Choose any of these, or vary a setting that applies to this cluster.",

@@ -163,8 +163,8 @@ pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<Stri
     });
     let no_capacity = names(|row| row.completed > 0 && row.disruption.refused_launches > 0)
         .map(|names| format!("With {names}, some new nodes do not fit into the quota, a subnet or a zone."));
-    let unjudged = names(|row| !row.own_gaps.is_empty()).map(|names| {
-        let gaps = comparison.rows.iter().flat_map(|row| &row.own_gaps).map(String::as_str).collect_set();
+    let unjudged = names(|row| !row.standing.own_gaps.is_empty()).map(|names| {
+        let gaps = comparison.rows.iter().flat_map(|row| &row.standing.own_gaps).map(String::as_str).collect_set();
         let gaps = abbreviated_list(&Vec::from_iter(gaps), MAX_VARIANTS_LISTED_BY_NAME, "more gap");
         format!("Only {names} cannot judge {gaps}, and so cannot win. `rollproof run` explains a gap.")
     });

@@ -55,7 +55,8 @@ fn ranking_headline(comparison: &Comparison) -> String {
             | NoWinner::RollbackIgnored
             | NoWinner::DilutedLoss
             | NoWinner::OwnGap
-            | NoWinner::EtcdNotRestarted),
+            | NoWinner::EtcdNotRestarted
+            | NoWinner::Range),
         ) => why.reason().to_owned(),
         Some(NoWinner::Tie) => count_undecided(comparison.contenders()).unwrap_or_else(|| tie_reason(comparison)),
         Some(NoWinner::NoEffect) => {
@@ -102,7 +103,7 @@ fn tie_reason(comparison: &Comparison) -> String {
     } else if comparison.ties.iter().all(|tie| tie.differs.is_empty()) {
         format!("{tied} are statistically tied")
     } else if tied == 2 {
-        "neither of the first two is clearly ahead".to_owned()
+        "neither of the best two is clearly ahead".to_owned()
     } else {
         format!("none of {tied} is clearly ahead")
     }
@@ -148,7 +149,7 @@ fn pending_phrase(comparison: &Comparison, first: &VariantResult) -> Option<Stri
 fn risk_clause(comparison: &Comparison) -> Option<String> {
     let is_briefer = |pair: &PairedComparison| pair.exposed_s.is_some_and(|(_, high)| high < 0.0);
     let mut rivals = comparison.rows.iter().skip(1).zip(&comparison.pairs).filter(|(row, _)| row.could_win());
-    let (rival, _) = rivals.find(|(row, pair)| row.shortfalls.contains(&Loss) && is_briefer(pair))?;
+    let (rival, _) = rivals.find(|(row, pair)| row.standing.shortfalls.contains(&Loss) && is_briefer(pair))?;
     Some(format!("; {} has less time at risk, but loses more requests", rival.title))
 }
 
@@ -236,9 +237,10 @@ fn explain_ranking(comparison: &Comparison) -> Vec<String> {
             ref kinds => format!("With one fault of the {} tested kinds it has no flaw.", kinds.len()),
         },
     }));
-    let shortfalls = first.shortfalls.iter().filter_map(|metric| describe_shortfall(first, *metric));
+    let shortfalls = first.standing.shortfalls.iter().filter_map(|metric| describe_shortfall(first, *metric));
     sentences.extend(shortfalls.map(|shortfall| format!("But it {shortfall}.")));
     sentences.extend(no_effect_note(comparison));
+    sentences.extend(kept_note(comparison));
     let second = comparison.rows[1..].iter().find(|row| !comparison.no_effect.contains(&row.name));
     if let (Some(second), Some(lead)) = (second, &comparison.lead)
         && comparison.ties.first().is_none_or(|tie| tie.name != second.name)
@@ -263,6 +265,14 @@ fn explain_ranking(comparison: &Comparison) -> Vec<String> {
         .extend(pool_times::sentence(&first.pools).map(|times| format!("Time by pool in {}: {times}.", first.title)));
     sentences.extend(safer_quorum_note(comparison, first).filter(|_| comparison.failure_rate.is_none()));
     sentences
+}
+
+/// Names the varied keys if a variant fails despite its fixes, because one of them may be what it needs.
+fn kept_note(comparison: &Comparison) -> Option<String> {
+    let keys = comparison.varied_keys.iter().map(String::as_str).collect_vec();
+    let keys = abbreviated_list(&keys, MAX_VARIANTS_LISTED_BY_NAME, "more key");
+    let is_relevant = !comparison.varied_keys.is_empty() && comparison.rows.iter().any(VariantResult::fails);
+    is_relevant.then(|| format!("No fix may change {keys}, in which the variants differ."))
 }
 
 /// Names the variants that leave etcd alone, if others restart it.
@@ -367,7 +377,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted if row.holds == seeds => Some(format!("is refuted by `rollproof run`{}", harm())),
         Refuted => Some(format!("is undecided {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
-        Loss | Exposure if row.shortfalls.contains(&lead.figure) => describe_shortfall(row, lead.figure),
+        Loss | Exposure if row.standing.shortfalls.contains(&lead.figure) => describe_shortfall(row, lead.figure),
         KilledTasks | Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
         PendingPods | ExtraNodes => {
             describe_significant(row, lead).map(|more| format!("takes about as long, but {more}"))
@@ -386,7 +396,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
 
 /// Names a workload whose allowed downtime is clearly greater in `row` than in `best`.
 fn describe_deficit(row: &VariantResult, best: &VariantResult) -> Option<String> {
-    let deficit = row.deficit(best).filter(|_| row.shortfalls.contains(&Loss))?;
+    let deficit = row.deficit(best).filter(|_| row.standing.shortfalls.contains(&Loss))?;
     Some(format!(
         "has clearly more downtime for {}, {} {} against {}",
         deficit.workload.qualified(),
@@ -467,12 +477,18 @@ fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> Option<String> {
     let row = comparison.rows.iter().rfind(|row| row.name == tie.name)?;
     let reason = tie.ranked_by.as_ref().map(|lead| describe_insignificant(row, lead));
     let reason = reason.unwrap_or_else(|| match tie.differs.iter().any(|it| it.figure == Length) {
-        true => format!("a duration wins only by {}", duration_margin()),
+        true => format!("a duration wins only by {}", margin_over(&comparison.rows[0])),
         false => "all ranking criteria are equal".to_owned(),
     });
     let differs = tie.differs.iter().filter_map(|it| describe_significant(row, it)).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" {} {}.", row.title, listed(&differs)) };
     Some(format!("{} is tied with it: {reason}.{differs}", row.title))
+}
+
+/// The margin in the time of this variant.
+fn margin_over(first: &VariantResult) -> String {
+    let (share, floor) = DURATION_MARGIN;
+    format!("more than {}", short_duration(floor.max(first.seconds.median * share)))
 }
 
 pub(super) fn duration_margin() -> String {
