@@ -157,7 +157,8 @@ fn run_examples(text: &str) -> Result<String, String> {
         match block.language {
             "sh" | "bash" | "console" => stdout = workspace.run_block(&block)?,
             "text" if block.lines.contains(&"...") => {
-                if let Some(line) = block.lines.iter().find(|line| **line != "..." && !stdout.contains(**line)) {
+                let is_printed = |line: &str| stdout.lines().any(|real| real == line);
+                if let Some(line) = block.lines.iter().find(|line| **line != "..." && !is_printed(line)) {
                     return Err(format!("`{line}` is not in the output:\n{stdout}"));
                 }
             }
@@ -202,6 +203,7 @@ fn a_wrong_example_in_the_manual_is_reported() {
         ("```console\nrollproof run missing.toml\n```", "expected exit code 0"),
         ("```bash\nrollproof guide   # exit 1\n```", "expected exit code 1"),
         ("```sh\nrollproof guide\n```\n```text\n...\nno such line\n```", "is not in the output"),
+        ("```sh\necho '   heading'\n```\n```text\n...\n heading\n```", "is not in the output"),
         ("```sh\ntrue\n```\n```text\nline\n```", "there is no output"),
         ("```yaml\n- run: rollproof prove missing.toml\n```", "expected exit code 0"),
         ("```shell\nrollproof guide\n```", "`shell` block"),
