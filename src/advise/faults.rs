@@ -104,6 +104,9 @@ impl FixSearch<'_, '_> {
                     self.fault_kinds.push(kind);
                 }
             }
+            let screened = self.problems_under_faults(&state.scenario)?;
+            let is_rare = |problem: &&DiagnosedProblem| screened.iter().all(|seen| seen.subject != problem.subject);
+            self.with_rare_flaws.extend(after.problems().filter(is_rare).map(|problem| problem.subject.clone()));
             let mut flawed = MultiSeedResults { problems: state.problems.clone(), ..MultiSeedResults::default() };
             flawed.add_problems(after.problems().cloned());
             let improved = self.apply_fixes(CandidateFixWithResults { problems: flawed.problems, ..state.clone() })?;

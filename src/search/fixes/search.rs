@@ -146,6 +146,8 @@ pub(crate) struct FixSearch<'p, 'w> {
     pub(crate) withdrawal_reasons: VecMap<AffectedObject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(crate) fault_kinds: Vec<&'static crate::fault::entry::FaultEntry>,
+    /// The subjects with a flaw that only a whole proof shows. No candidate can tell whether their fixes are needed.
+    pub(crate) with_rare_flaws: VecSet<AffectedObject>,
 }
 
 impl<'p, 'w> FixSearch<'p, 'w> {
@@ -175,6 +177,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             original_problems: VecMap::new(),
             withdrawal_reasons: VecMap::new(),
             fault_kinds: Vec::new(),
+            with_rare_flaws: VecSet::new(),
         }
     }
 
@@ -462,10 +465,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     }
 
     /// Removes the advised changes without which the results are no worse, one scenario key at a time, newest first.
-    /// Changes that are standard practice are always kept.
+    /// Changes that are standard practice, or that address a rare flaw, are always kept.
     fn prune_steps(&mut self, mut state: CandidateFixWithResults) -> Result<CandidateFixWithResults, SearchFailure> {
+        let with_rare_flaws = self.with_rare_flaws.clone();
         let key_of = |step: &ScenarioFixStep| {
-            step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
+            let is_kept = step.is_standard_practice || with_rare_flaws.contains(&step.subject);
+            step.changes.first().filter(|_| !is_kept).map(|change| change.setting.key)
         };
         let mut keys = state.steps.iter().rev().filter_map(key_of).collect_vec();
         let mut seen = VecSet::new();
