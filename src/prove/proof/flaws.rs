@@ -34,7 +34,7 @@ use crate::search::runs::progress::SearchStage;
 use crate::sim::drivers::complete;
 use crate::sim::result::commands::RunbookLine;
 use crate::sim::simulation::{RunError, RunOptions};
-use crate::world::ids::AppId;
+use crate::world::ids::{AppId, GroupId};
 
 /// The most runs that are replayed to diagnose flaws.
 const MAX_RUNS_TO_DIAGNOSE_FAULTS: usize = 128;
@@ -106,11 +106,7 @@ fn problem_explaining_flaw(
         },
         (AffectedObject::Cluster(_), Some(_)) | (AffectedObject::Preflight(_), _) => false,
     };
-    // If no diagnosed problem is about the harmed workload, fall back to the workload that was at risk of dropping
-    // requests for longest. It may be a proxy in front of the harmed one.
-    let worst =
-        || problems.iter().filter(|it| it.subject.workload().is_some()).max_by_key(|it| it.evidence.time_at_risk);
-    let mut problem = problems.iter().find(matches_flaw).or_else(worst)?.clone();
+    let mut problem = problems.iter().find(matches_flaw).or_else(|| indirect_problem(flaw, problems, index))?.clone();
     let has = |causes: &[RootCause]| problem.causes.iter().any(|cause| causes.contains(cause));
     // If the workload cannot run on control-plane nodes, a control-plane fault does not hit its pods. They can then
     // become NotReady only because their kubelets lost the connection to the API server.
@@ -153,6 +149,21 @@ fn problem_explaining_flaw(
     };
     problem.causes = fixable_causes(&problem.causes, overriding_cause);
     Some(problem)
+}
+
+/// The problem behind the harm to a workload that has none of its own, such as that of a proxy in front of it. Of those
+/// that reach its clients, or else of all, it is the one with the longest time at risk.
+fn indirect_problem<'p>(
+    flaw: &Risk,
+    problems: &'p [DiagnosedProblem],
+    index: &ScenarioIndex<'_>,
+) -> Option<&'p DiagnosedProblem> {
+    let is_harmed = |group: &GroupId| {
+        let called = index.scenario.spec.groups[*group].app;
+        flaw.example.workload.as_ref() == Some(&index.app(called).name)
+    };
+    let of_workloads = problems.iter().filter(|problem| problem.subject.workload().is_some());
+    of_workloads.max_by_key(|it| (it.evidence.client_groups_at_risk.iter().any(is_harmed), it.evidence.time_at_risk))
 }
 
 /// Replaces the `diagnosed` causes with `overriding`, or else removes those that only describe the injected fault,
@@ -382,7 +393,20 @@ impl FixTester<'_, '_> {
                 partial = Some(in_runbook.map_or_else(FlawFix::none_known, FlawFix::untested));
             }
         }
-        Ok(partial)
+        let by_hand =
+            partial.as_ref().filter(|fix| fix.unknown).and_then(|_| self.fix_by_hand(flaw, problem, &changed));
+        Ok(by_hand.or(partial))
+    }
+
+    /// The fix of the main cause, if no setting of `changed` stands for it, as for five zones. No test has ruled it out.
+    fn fix_by_hand(&self, flaw: &Risk, problem: &DiagnosedProblem, changed: &Scenario) -> Option<FlawFix> {
+        let [first, last] = [self.scenario, changed].map(|scenario| {
+            let faulted = with_objective_for(scenario, self.proof_options, flaw.faults);
+            ScenarioIndex::new(&faulted).remedy_for_causes(problem.subject.target(), &problem.causes[..1])
+        });
+        let was_tested = !first.first_changes().is_empty() && last.manual_steps == first.words;
+        let has_setting = !last.first_changes().is_empty();
+        (!was_tested && !has_setting).then(|| FlawFix::untested(last.manual_steps))
     }
 
     fn diagnose(&self, changed: &Scenario, flaw: &Risk) -> Result<Option<DiagnosedProblem>, SearchFailure> {

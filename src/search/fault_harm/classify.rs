@@ -414,7 +414,7 @@ impl HarmClassifier {
                 if self.exceeds_controls(&excess, &replayed)
                     && let Some(measured) = controls.simulate_extra(trial.with_eviction(), faults, stop)?
                 {
-                    replayed.lengthen(&measured.harm);
+                    replayed.widen(&measured.harm);
                     has_eviction = true;
                 }
             }

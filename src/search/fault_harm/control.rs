@@ -90,16 +90,30 @@ impl WorstHarmWithoutUpgrade {
     /// Raises the durations to those of `other`, a run with a fresh seed. Ignores a run with a kind of harm that these
     /// runs do not have, such as an outage from an unlucky placement, so that it cannot excuse a flaw of that kind.
     pub(crate) fn lengthen(&mut self, other: &WorstHarmWithoutUpgrade) {
-        let is_known = |(app, harm): (&AppId, &ClientDisruption)| {
-            harm.longest_outage.is_zero() || !self.harm_to_workload(*app).longest_outage.is_zero()
-        };
-        if other.cluster_harm.lasts || !other.workload_harm.iter().all(is_known) {
+        if self.lacks_an_outage_of(other) {
             return;
         }
         self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
         for (app, harm) in self.workload_harm.iter_mut() {
             harm.merge_max(other.harm_to_workload(*app));
         }
+    }
+
+    /// As [`Self::lengthen`], but also for the workloads that only `other` puts at risk.
+    pub(crate) fn widen(&mut self, other: &WorstHarmWithoutUpgrade) {
+        if !self.lacks_an_outage_of(other) {
+            for app in other.workload_harm.keys() {
+                self.workload_harm.entry(*app).or_default();
+            }
+            self.lengthen(other);
+        }
+    }
+
+    fn lacks_an_outage_of(&self, other: &WorstHarmWithoutUpgrade) -> bool {
+        let is_new = |(app, harm): (&AppId, &ClientDisruption)| {
+            !harm.longest_outage.is_zero() && self.harm_to_workload(*app).longest_outage.is_zero()
+        };
+        other.cluster_harm.lasts || other.workload_harm.iter().any(is_new)
     }
 
     pub(crate) fn merge_max(&mut self, other: &WorstHarmWithoutUpgrade) {

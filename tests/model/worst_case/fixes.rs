@@ -215,7 +215,7 @@ mod slow {
         let proof = scenario("kubeadm", &format!("replicas = 3\n{SAFE}"), &[zones]).prove(&options).expect("a proof");
         let fixes = proof.risks.flaws.iter().filter_map(|flaw| flaw.fix.as_ref());
         let untested: Vec<_> = fixes.filter(|fix| !fix.tested).map(|fix| &fix.description).collect();
-        assert!(untested.iter().any(|fix| fix.contains("three zones")), "{untested:?}");
+        assert!(untested.iter().any(|fix| fix.contains("five zones")), "{untested:?}");
         assert!(untested.iter().all(|fix| !fix.contains(|c: char| c.is_ascii_digit())), "{untested:?}");
     }
 
