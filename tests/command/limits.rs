@@ -68,8 +68,8 @@ mod slow {
 
     #[test]
     fn with_its_fixes_the_last_variant_wins_and_the_varied_key_stays() {
-        let vary = "--vary app.edge.load_balancer=nlb,nlb-local,nlb-ip --seeds 6";
-        assert_eq!(compare(&plan(), vary)["rows"][2]["name"], "app.edge.load_balancer=nlb-ip");
+        let vary = "--vary app.edge.load_balancer=nlb,nlb-ip --seeds 6";
+        assert_eq!(compare(&plan(), vary)["rows"][1]["name"], "app.edge.load_balancer=nlb-ip");
         let result = compare(&plan(), &format!("{vary} --advise"));
         assert_eq!(result["winner"], "app.edge.load_balancer=nlb-ip");
         assert!(changed_paths(&result["rows"][0]).contains(&"app.edge.pre_stop"));
@@ -135,10 +135,9 @@ mod slow {
     #[test]
     fn a_comparison_gives_an_outage_the_cause_that_run_gives() {
         let dir = plan();
-        let single = "--set app.edge.replicas=1 --set app.edge.pdb.max_unavailable=1";
-        let outcome = dir.run(&format!("run plan.toml --no-out -o json {single}")).json();
+        let outcome = dir.run(&format!("run plan.toml --no-out -o json {SOUND} --set app.edge.replicas=1")).json();
         let explanation = outcome["findings"][0]["explanation"].as_str().expect("a cause");
-        let compared = dir.run("compare plan.toml --vary app.edge.replicas=1,2 --seeds 6 --full");
+        let compared = dir.run(&format!("compare plan.toml {SOUND} --vary app.edge.replicas=1,2"));
         let words: Vec<_> = compared.stdout.split_whitespace().collect();
         assert!(words.join(" ").contains(explanation), "{explanation}\n{}", compared.stdout);
     }

@@ -10,7 +10,8 @@ const HOLDS: i32 = 0;
 const REFUTED: i32 = 1;
 const UNDECIDED: i32 = 3;
 /// The strategies that send no evictions by default, or need further input.
-const NOT_EVICTING: [&str; 9] = [
+const NOT_EVICTING: [&str; 10] = [
+    "asg-instance-refresh",
     "none",
     "rancher",
     "talos-k8s",

@@ -41,7 +41,13 @@ struct KnownViolations {
     citation: &'static str,
 }
 
-const KNOWN_VIOLATIONS: [KnownViolations; 7] = [
+const KNOWN_VIOLATIONS: [KnownViolations; 8] = [
+    KnownViolations {
+        strategy: "asg-instance-refresh",
+        invariants: &["no-exposure", "no-loss"],
+        on_every_seed: true,
+        citation: "aws/aws-node-termination-handler README.md: without the handler, nothing drains an instance",
+    },
     KnownViolations {
         strategy: "eks-managed-minimal",
         invariants: &["completion"],
