@@ -155,12 +155,12 @@ impl App {
         self.with_toml_key("task_time", duration.to_text())
     }
     /// Sets how long the preStop hook sleeps, such as `10s`.
-    pub fn pre_stop(self, duration: &str) -> App {
-        self.with_toml_key("pre_stop", duration)
+    pub fn pre_stop(self, duration: impl DurationValue) -> App {
+        self.with_toml_key("pre_stop", duration.to_text())
     }
     /// Sets the termination grace period, such as `60s`. The preStop hook counts towards it.
-    pub fn grace(self, duration: &str) -> App {
-        self.with_toml_key("grace", duration)
+    pub fn grace(self, duration: impl DurationValue) -> App {
+        self.with_toml_key("grace", duration.to_text())
     }
     /// Sets how the process handles SIGTERM: an [`OnSigterm`](crate::OnSigterm), or one of `exit`, `close-idle`,
     /// `drain` and `ignore`.
@@ -173,12 +173,13 @@ impl App {
     }
     /// Adds a readiness probe that runs every `period`, such as `2s`. The pod becomes unready after `failures`
     /// consecutive failures.
-    pub fn readiness(self, period: &str, failures: u32) -> App {
-        self.with_toml_key("readiness", Table::of([("period", period.into()), ("failure_threshold", failures.into())]))
+    pub fn readiness(self, period: impl DurationValue, failures: u32) -> App {
+        let probe = Table::of([("period", period.to_text().into()), ("failure_threshold", failures.into())]);
+        self.with_toml_key("readiness", probe)
     }
     /// Sets how long a pod takes to answer a request, such as `20ms`.
-    pub fn latency(self, duration: &str) -> App {
-        self.with_toml_key("latency", duration)
+    pub fn latency(self, duration: impl DurationValue) -> App {
+        self.with_toml_key("latency", duration.to_text())
     }
     /// Sets a PodDisruptionBudget with this `minAvailable`, replacing any earlier one.
     pub fn min_available(self, pods: u32) -> App {
@@ -278,18 +279,18 @@ impl Fault {
         self.with_toml_key("target", what)
     }
     /// Sets when the fault is injected: a time such as `2m`, or an upgrade phase such as `master-2:transition`.
-    pub fn at(self, when: &str) -> Fault {
-        self.with_toml_key("at", when)
+    pub fn at(self, when: impl DurationValue) -> Fault {
+        self.with_toml_key("at", when.to_text())
     }
     /// Makes the fault recur with this mean time between occurrences, such as `90d`.
-    pub fn every(self, mean: &str) -> Fault {
-        self.with_toml_key("every", mean)
+    pub fn every(self, mean: impl DurationValue) -> Fault {
+        self.with_toml_key("every", mean.to_text())
     }
     /// Sets how long the fault lasts, such as `30s`. With `never`, the target never recovers.
-    pub fn lasting(self, duration: &str) -> Fault {
-        self.with_toml_key("lasting", duration)
+    pub fn lasting(self, duration: impl DurationValue) -> Fault {
+        self.with_toml_key("lasting", duration.to_text())
     }
-    fn with_toml_key(mut self, key: &str, value: &str) -> Fault {
+    fn with_toml_key(mut self, key: &str, value: impl Into<Value>) -> Fault {
         self.0.set(key, value);
         self
     }

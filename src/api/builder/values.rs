@@ -1,5 +1,6 @@
 //! The typed values that the builders take.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use crate::base::Span;
@@ -72,6 +73,12 @@ impl DurationValue for str {
 impl DurationValue for String {
     fn to_text(&self) -> String {
         self.clone()
+    }
+}
+
+impl DurationValue for Cow<'_, str> {
+    fn to_text(&self) -> String {
+        self.to_string()
     }
 }
 
