@@ -125,6 +125,16 @@ impl Discards {
         self.0.is_empty()
     }
 
+    pub(in crate::api) fn add(&mut self, other: Discards) {
+        for (reason, count) in other.0 {
+            *self.0.entry(reason).or_default() += count;
+        }
+    }
+
+    pub(in crate::api) fn total(&self) -> u64 {
+        self.0.values().sum()
+    }
+
     fn record(reason: &str) {
         DISCARDS.with_borrow_mut(|discards| {
             if let Some(Discards(counts)) = discards {
@@ -136,7 +146,7 @@ impl Discards {
 
 impl fmt::Display for Discards {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "discarded {}:", counted(self.0.values().sum(), "invalid scenario"))?;
+        write!(f, "discarded {}:", counted(self.total(), "invalid scenario"))?;
         let mut reasons = self.0.iter().collect_vec();
         reasons.dyn_sort_by_key(|(_, count)| Reverse(**count));
         for (reason, count) in reasons.iter().take(MAX_PRINTED_REASONS) {

@@ -1,5 +1,6 @@
 //! Property testing of scenarios: generates cases until one fails, shrinks it, and writes it to a replayable file.
 
+mod batch;
 mod generated;
 mod minimize;
 mod panics;
@@ -15,7 +16,7 @@ use proptest::prelude::Strategy;
 use proptest::test_runner::{Config, TestCaseError, contextualize_config};
 
 use self::repeat::Repeat;
-use self::runner::{Failure, Limits, Runner, Stop};
+use self::runner::{Batch, Body, Failure, Limits, Runner, Stop};
 use self::saved::Origin;
 use super::cases::Case;
 use crate::base::debug_as_display;
@@ -193,9 +194,33 @@ impl PropertyTest {
         cases: &impl Strategy<Value = Case>,
         property: impl Fn(&Case) -> Result<(), TestCaseError>,
     ) -> Result<u32, PropertyTestError> {
+        self.search(cases, &property, &|origins| batch::in_turn(cases, &property, self.limits, origins))
+    }
+
+    /// Like [`find`](Self::find), with the same result, but on this many threads. 0 means one for each core.
+    #[doc(hidden)]
+    pub fn find_on<S: Strategy<Value = Case>>(
+        &self,
+        threads: usize,
+        cases: impl Fn() -> S + Sync,
+        property: impl Fn(&Case) -> Result<(), TestCaseError> + Sync,
+    ) -> Result<u32, PropertyTestError> {
+        let cores = || std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = if threads == 0 { cores() } else { threads };
+        self.search(&cases(), &property, &|origins| {
+            batch::in_parallel(threads, &cases, &property, self.limits, origins)
+        })
+    }
+
+    fn search(
+        &self,
+        cases: &impl Strategy<Value = Case>,
+        property: Body<'_>,
+        batch: Batch<'_>,
+    ) -> Result<u32, PropertyTestError> {
         let saved = if self.replays_failures { self.saved_failures() } else { Vec::new() };
-        let mut runner = Runner::new(cases, &property, self.limits);
-        let failure = match runner.run(&saved) {
+        let mut runner = Runner::new(cases, property, self.limits);
+        let failure = match runner.run(&saved, batch) {
             Ok(()) => None,
             Err(Stop::Failed(failure)) => Some(*failure),
             Err(Stop::Aborted(mut why)) => {
@@ -270,6 +295,9 @@ impl PropertyTest {
 /// the generator, and the test prints its failure, its generated values, its file and how to repeat it. Later runs
 /// of the test [try saved failures first](crate::PropertyTest::replay_failures).
 ///
+/// The cases run on all cores, and the result is the same on any number of them. Each thread evaluates the generator's
+/// expression for itself.
+///
 /// As in `proptest!`, `#![proptest_config(...)]` applies to all tests of the block, and `PROPTEST_CASES` overrides its
 /// number of cases. The [manual](crate::guide::library_reference#settings) lists the settings.
 ///
@@ -316,7 +344,7 @@ macro_rules! check {
                 Some(folder) => test.folder(folder),
                 None => test,
             };
-            let result = test.find(&$cases, |$case| {
+            let result = test.find_on(0, || $cases, |$case| {
                 $body
                 Ok(())
             });

@@ -12,11 +12,13 @@ use super::panics;
 use super::saved::{Origin, Step};
 use crate::api::cases::Case;
 use crate::api::cases::valid::Discards;
-use crate::base::VecSet;
+use crate::base::{Collect, VecSet};
 use crate::scenario::invariants::reach::{Reach, Reached};
 
 /// proptest derives its shrinking limit from the number of cases. A shorter search gets the limit for this many.
 const MIN_CASES_FOR_SHRINK_LIMIT: u32 = 256;
+/// The most cases whose results are kept until they are counted. An estimate of what keeps all cores busy.
+const MAX_BATCH_CASES: u32 = 1024;
 
 /// The settings of proptest that apply. Its `Config` is not unwind safe, so a public type cannot hold one.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +42,7 @@ impl Limits {
     }
 }
 
-type Body<'p> = &'p dyn Fn(&Case) -> Result<(), TestCaseError>;
+pub(super) type Body<'p> = &'p dyn Fn(&Case) -> Result<(), TestCaseError>;
 
 /// The user's property, with panics turned into failures.
 pub(super) struct Property<'p> {
@@ -101,11 +103,42 @@ struct Miss {
     names: Vec<String>,
 }
 
+/// What generating and testing one case has given.
+pub(super) struct Trial {
+    /// Without the steps that the generator could not take.
+    origin: Origin,
+    discards: Discards,
+    /// The outer error is the reason why no case was generated.
+    result: Result<Result<Reached, TestCaseError>, String>,
+}
+
+impl Trial {
+    /// Depends on nothing but its arguments, so any thread can make it.
+    pub(super) fn new(
+        generator: &impl Strategy<Value = Case>,
+        body: Body<'_>,
+        limits: Limits,
+        mut origin: Origin,
+    ) -> Trial {
+        let mut discards = Discards::default();
+        let generated = discards.count(|| generate(generator, limits, &mut origin));
+        let property = Property { body, unreached: VecSet::new() };
+        Trial { origin, discards, result: generated.map(|(_, case)| property.test(&case)) }
+    }
+
+    /// Whether the search ends with it.
+    pub(super) const fn is_final(&self) -> bool {
+        matches!(self.result, Err(_) | Ok(Err(TestCaseError::Fail(_))))
+    }
+}
+
+/// Makes the trials of these cases in their order, at least up to the first that is final.
+pub(super) type Batch<'b> = &'b dyn Fn(&[Origin]) -> Vec<Trial>;
+
 pub(super) struct Runner<'r, S> {
     generator: &'r S,
     pub(super) property: Property<'r>,
-    proptest: TestRunner,
-    wanted: u32,
+    limits: Limits,
     rejected: u32,
     /// The `sometimes` invariants that a passing case has satisfied.
     reached: VecSet<String>,
@@ -120,8 +153,7 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
         Runner {
             generator,
             property: Property { body, unreached: VecSet::new() },
-            proptest: TestRunner::new_with_rng(limits.config(), first_rng()),
-            wanted: limits.cases,
+            limits,
             rejected: 0,
             reached: VecSet::new(),
             misses: Vec::new(),
@@ -131,20 +163,21 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
     }
 
     /// Tests the `saved` failures, and then new cases until the wanted number have passed.
-    pub(super) fn run(&mut self, saved: &[Origin]) -> Result<(), Stop> {
+    pub(super) fn run(&mut self, saved: &[Origin], batch: Batch<'_>) -> Result<(), Stop> {
         for origin in saved {
-            self.test(origin.clone())?;
+            self.count(Trial::new(self.generator, self.property.body, self.limits, origin.clone()))?;
             // A fix of the shrunk case may not be enough for the original one.
             if !origin.steps.is_empty() {
-                self.test(Origin::unshrunk(origin.seed))?;
+                self.count(Trial::new(self.generator, self.property.body, self.limits, Origin::unshrunk(origin.seed)))?;
             }
         }
-        *self.proptest.rng() = first_rng();
+        let mut seeds = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
         let mut passed = 0;
-        while passed < self.wanted {
-            let seed = self.proptest.rng().random();
-            if self.test(Origin::unshrunk(seed))? {
-                passed += 1;
+        while passed < self.limits.cases {
+            let size = (self.limits.cases - passed).min(MAX_BATCH_CASES);
+            let origins = (0..size).map(|_| Origin::unshrunk(seeds.random())).collect_vec();
+            for trial in batch(&origins) {
+                passed += u32::from(self.count(trial)?);
             }
         }
         self.retest_misses()
@@ -158,9 +191,8 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
             self.property.unreached.extend(miss.names.iter().cloned());
         }
         for mut miss in misses.into_iter().filter(|miss| !miss.names.is_empty()) {
-            // The rejections of these cases were counted when they were first generated.
-            self.proptest = TestRunner::new_with_rng(self.proptest.config().clone(), first_rng());
-            let (mut tree, case) = self.generate(&mut miss.origin)?;
+            let generated = generate(self.generator, self.limits, &mut miss.origin);
+            let (mut tree, case) = generated.map_err(Stop::Aborted)?;
             if let Some(why) = self.property.failure(&case) {
                 let failure = Failure { case, why, origin: miss.origin };
                 return Err(Stop::Failed(Box::new(self.shrink(&mut tree, failure))));
@@ -169,41 +201,30 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
         Ok(())
     }
 
-    /// Drops the steps of `origin` that the generator cannot take.
-    fn generate(&mut self, origin: &mut Origin) -> Result<(S::Tree, Case), Stop> {
-        *self.proptest.rng() = TestRng::from_seed(RngAlgorithm::ChaCha, &origin.seed);
-        let tree = self.generator.new_tree(&mut self.proptest);
-        let mut tree = tree.map_err(|why| Stop::Aborted(why.message().to_owned()))?;
-        let mut case = tree.current();
-        for step in std::mem::take(&mut origin.steps) {
-            // The generator may have changed since the steps were saved.
-            let Some(next) = advance(&mut tree, step) else { break };
-            case = next;
-            origin.steps.push(step);
+    /// Counts one case. Returns false if the property has rejected it.
+    fn count(&mut self, trial: Trial) -> Result<bool, Stop> {
+        let Trial { mut origin, discards, result } = trial;
+        self.discards.add(discards);
+        let result = result.map_err(Stop::Aborted)?;
+        if self.discards.total() > self.limits.max_local_rejects.into() {
+            return Err(Stop::Aborted("too many scenarios are invalid".to_owned()));
         }
-        Ok((tree, case))
-    }
-
-    /// Tests one case. Returns false if the property rejects it.
-    fn test(&mut self, mut origin: Origin) -> Result<bool, Stop> {
-        let mut discards = std::mem::take(&mut self.discards);
-        let generated = discards.count(|| self.generate(&mut origin));
-        self.discards = discards;
-        let (mut tree, case) = generated?;
         self.drawn += 1;
-        match self.property.test(&case) {
+        match result {
             Ok(reached) => {
                 self.record(origin, reached);
                 Ok(true)
             }
             Err(TestCaseError::Reject(why)) => {
                 self.rejected += 1;
-                if self.rejected > self.proptest.config().max_global_rejects {
+                if self.rejected > self.limits.max_global_rejects {
                     return Err(Stop::Aborted(format!("the property rejected {} cases: {why}", self.rejected)));
                 }
                 Ok(false)
             }
             Err(TestCaseError::Fail(why)) => {
+                // A value tree cannot leave its thread.
+                let (mut tree, case) = generate(self.generator, self.limits, &mut origin).map_err(Stop::Aborted)?;
                 let failure = Failure { case, why: why.message().to_owned(), origin };
                 Err(Stop::Failed(Box::new(self.shrink(&mut tree, failure))))
             }
@@ -227,7 +248,7 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
     fn shrink(&self, tree: &mut S::Tree, mut smallest: Failure) -> Failure {
         let mut origin = smallest.origin.clone();
         let mut step = Step::Simplify;
-        for _ in 0..self.proptest.config().max_shrink_iters() {
+        for _ in 0..self.limits.config().max_shrink_iters() {
             let Some(case) = advance(tree, step) else { break };
             origin.steps.push(step);
             if let Some(why) = self.property.failure(&case) {
@@ -241,8 +262,22 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
     }
 }
 
-fn first_rng() -> TestRng {
-    TestRng::deterministic_rng(RngAlgorithm::ChaCha)
+/// Drops the steps of `origin` that the generator cannot take. The error is the reason why it has no case.
+fn generate<S: Strategy<Value = Case>>(
+    generator: &S,
+    limits: Limits,
+    origin: &mut Origin,
+) -> Result<(S::Tree, Case), String> {
+    let mut runner = TestRunner::new_with_rng(limits.config(), TestRng::from_seed(RngAlgorithm::ChaCha, &origin.seed));
+    let mut tree = generator.new_tree(&mut runner).map_err(|why| why.message().to_owned())?;
+    let mut case = tree.current();
+    for step in std::mem::take(&mut origin.steps) {
+        // The generator may have changed since the steps were saved.
+        let Some(next) = advance(&mut tree, step) else { break };
+        case = next;
+        origin.steps.push(step);
+    }
+    Ok((tree, case))
 }
 
 /// The case after `step`. `None` if there is none, or if the generator panics, which must not lose the failure.
