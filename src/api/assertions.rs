@@ -8,6 +8,7 @@ use crate::base::{Collect, debug_as_display};
 use crate::compare::Comparison;
 use crate::compare::row::VariantResult;
 use crate::config::escaped;
+use crate::scenario::caveats::gaps::{Gap, accept_flag};
 use crate::scenario::upgrade::allowance::MINOR_DOWNTIME;
 use crate::sim::result::caveats::Assumption;
 use crate::sim::result::findings::Finding;
@@ -67,6 +68,7 @@ impl Outcome {
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let reasons = self.reasons.iter().filter(|reason| !self.findings.iter().any(|it| restates(it, reason)));
         let reasons = reasons.map(|reason| format!("{}: {}", reason.invariant, reason.message));
+        let reasons = reasons.map(|reason| without_flags(reason, &self.caveats.gaps, &self.caveats.assumptions));
         let reasons = reasons.chain(warnings(&self.invariants));
         let sets = self.overrides.iter().map(|set| format!(" and {set}")).collect::<String>();
         let subject = format!("the run with seed {}{sets}", self.seed);
@@ -97,6 +99,7 @@ impl Proof {
             causes.extend(failure.chain.iter().map(|line| line.at_depth(1).with_clock()));
         }
         let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
+        let open = open.map(|reason| without_flags(reason, &self.caveats.gaps, &self.caveats.assumptions));
         let has_finding =
             |invariant: &String| self.findings.iter().any(|it| !it.accepted && it.invariant == *invariant);
         let summary = match &self.counterexample {
@@ -143,7 +146,9 @@ impl VariantResult {
         let violations = self.violations.iter();
         let violations = violations.map(|(name, seeds)| format!("{name}: violated on {}", counted(*seeds, "seed")));
         let open = self.assumptions.iter().filter(|it| !it.accepted).filter_map(Assumption::warning);
-        let reasons = violations.chain(self.why_undecided.clone()).chain(open).chain(warnings(&self.invariants));
+        let open = self.why_undecided.clone().into_iter().chain(open);
+        let open = open.map(|reason| without_flags(reason, &[], &self.assumptions));
+        let reasons = violations.chain(open).chain(warnings(&self.invariants));
         let subject = format!("variant `{}`", escaped(&self.name));
         error_unless_verdict_holds(self.verdict, self.minor, &subject, reasons.collect_vec(), &self.findings)
     }
@@ -153,6 +158,23 @@ impl VariantResult {
 fn restates(finding: &Finding, reason: &Reason) -> bool {
     let is_quoted = !finding.accepted && finding.workload.is_none() && finding.problem == reason.message;
     finding.invariant == reason.invariant && (finding.breach.is_some() || is_quoted)
+}
+
+/// Replaces the options of the command, which a test cannot use, with the calls of the library.
+fn without_flags(mut reason: String, gaps: &[Gap], assumptions: &[Assumption]) -> String {
+    for gap in gaps {
+        reason = with_call(&reason, &gap.id);
+    }
+    for assumption in assumptions {
+        if let Some((flag, value)) = assumption.option.split_once(' ') {
+            reason = reason.replace(&assumption.option, &format!("{}({value:?})", flag.trim_start_matches('-')));
+        }
+    }
+    reason
+}
+
+fn with_call(text: &str, id: &str) -> String {
+    text.replace(&accept_flag(id), &format!("accepting(&[{id:?}.into()])"))
 }
 
 fn warnings(results: &[InvariantResult]) -> impl Iterator<Item = String> {
@@ -186,7 +208,7 @@ fn error_unless_verdict_holds(
             for event in &finding.chain {
                 report += &format!("\n    {}", escaped(&event.with_clock()));
             }
-            report.extend(breach.delay.iter().map(|delay| format!("\n  {}", escaped(delay))));
+            report.extend(breach.circumstances.iter().map(|text| format!("\n  {}", escaped(text))));
         } else if finding.workload.is_none() {
             report += &format!(" ({})", escaped(&finding.invariant));
         }
@@ -194,9 +216,13 @@ fn error_unless_verdict_holds(
             report += &format!("\n  {}", escaped(&finding.diagnosis()));
         }
         if finding.has_fix() {
-            report += &format!("\n  fix: {}", escaped(&finding.advice()));
+            report += &format!("\n  fix: {}", escaped(&with_call(&finding.advice(), &finding.id)));
         }
-        report.extend(finding.occurrence().map(|text| format!("\n  {}", escaped(&text))));
+        let replay = finding.distinct_replay().map(|replay| format!("Replay: {}", replay.calls()));
+        let occurrence = finding.occurrence_note(finding.share()).into_iter().chain(replay).collect_vec();
+        if !occurrence.is_empty() {
+            report += &format!("\n  {}", escaped(&occurrence.join(" ")));
+        }
     }
     Err(VerdictError { verdict, report })
 }

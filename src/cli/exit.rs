@@ -195,6 +195,7 @@ pub(crate) fn run_failure(error: &RunError, seed: u64) -> Failure {
     match error {
         RunError::NeverHealthy(cause) => Failure::unschedulable(&error.to_string(), cause.obstacle),
         RunError::Invariant(why) => Failure::Input(format!("error: {}", escaped(why))),
+        RunError::Misaimed(_) => Failure::Input(format!("error: {error}")),
         RunError::Stopped { at } => Failure::Interrupted(format!(
             "the run with seed {seed} stopped at simulated time {}; no files were written",
             clock(at.secs_f64())

@@ -57,7 +57,7 @@ pub struct FaultEntry {
     /// The fault's default duration, or `None` if the kind has no recovery action.
     pub lasting: Option<FaultDuration>,
     /// Returns the actions that inject the fault into the affected object (`ResolvedTarget`) and recover from it, or
-    /// `None` if that object is not of the type given by `aim`.
+    /// `None` if that object is not of the type given by `aim`. A run that gets `None` for its target is an error.
     pub strike: fn(&SettingValues, ResolvedTarget) -> Option<FaultActions>,
 }
 

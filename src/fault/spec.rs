@@ -44,7 +44,7 @@ impl FaultSpec {
     }
 
     /// Returns the action that injects the fault into `target`, and any recovery action with its delay. Returns `None`
-    /// if `target` is the wrong type of object for this fault kind, which cannot happen for a resolved target.
+    /// if `target` is the wrong type of object for this fault kind, which is a mistake in a custom kind.
     pub fn actions(&self, target: ResolvedTarget) -> Option<(Disturbance, Option<(Span, Disturbance)>)> {
         let actions = (self.kind.strike)(&self.values, target)?;
         Some((actions.disturbance, self.lasting.zip(actions.repair)))

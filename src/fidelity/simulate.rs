@@ -123,7 +123,7 @@ fn simulate_seed(
     let place = || first_location(case);
     let options = RunOptions { trace: true, stop, ..RunOptions::default() };
     let finished = complete::run(scenario, seed, options).map_err(|error| match error {
-        RunError::NeverHealthy(_) | RunError::Invariant(_) => {
+        RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_) => {
             FidelityError::NoScenario { place: place(), why: error.to_string() }
         }
         RunError::Broken { .. } => FidelityError::Broken { place: place(), why: error.to_string(), seed },

@@ -4,7 +4,7 @@ use super::ObservedEvent;
 use std::collections::BTreeMap;
 
 use crate::base::{IdVec, Rate, Time};
-use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, WebhookId};
+use crate::world::ids::{AppId, GroupId, MasterId, NodeId, PodId, PoolId, WebhookId, ZoneId};
 
 /// Display names of the objects in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,6 +13,8 @@ pub struct DisplayNames {
     pub nodes: IdVec<NodeId, String>,
     /// For each node, its position in the control plane, or `None` for a worker.
     pub master_of: IdVec<NodeId, Option<MasterId>>,
+    pub(crate) zones: IdVec<NodeId, ZoneId>,
+    pub(crate) pools: IdVec<PoolId, String>,
     /// Pod names, such as `web-7`.
     pub pods: IdVec<PodId, String>,
     /// The workload of each pod.

@@ -84,6 +84,9 @@ pub enum RunError {
     /// A custom invariant has state, or asked for something that the cluster does not have. Holds the message.
     #[error("{0}")]
     Invariant(String),
+    /// A custom fault kind has no action for a target of the type that it aims at. Holds the kind's name.
+    #[error("fault kind `{0}` was not injected: its `strike` returns `None` for the target that its `aim` selects")]
+    Misaimed(&'static str),
     /// A simulator self-check failed. This is a bug in the simulator.
     #[error("simulator self-check failed: {broken} (seed {seed})")]
     Broken {
@@ -380,6 +383,9 @@ impl Simulation {
         let (seq, pushed) = (popped.seq, self.world.effects().queue.pushed());
         self.event_count += 1;
         self.check_zero_time_loop(popped.at)?;
+        if let Some(monitors) = &mut self.monitors {
+            monitors.pass_time(popped.at, &self.world, &self.statistics);
+        }
         if let Some(outside) = self.world.step(popped) {
             self.handle_external(outside, seq);
         }
@@ -513,6 +519,9 @@ impl Simulation {
     pub(super) fn end_run_at(&mut self, at: Time) -> Result<(), RunError> {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
+        if let Some(monitors) = &mut self.monitors {
+            monitors.pass_time(at + Span::nanos(1), &self.world, &self.statistics);
+        }
         self.world.finish(at);
         if let Some(losses) = &mut self.cutover {
             losses.close(&mut self.world);
@@ -523,6 +532,9 @@ impl Simulation {
             monitors.observe_end(&self.world, &self.statistics);
         }
         self.check_invariant_names()?;
+        if let Some(kind) = self.faults.misaimed {
+            return Err(RunError::Misaimed(kind));
+        }
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let (sent, lost, reported) = (ledger.sent, ledger.lost_in_all(), self.self_checks.reported_losses(group));
             let accounted = ledger.ok + lost + ledger.abandoned + ledger.in_flight;

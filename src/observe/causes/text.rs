@@ -6,7 +6,7 @@ use crate::base::{Collect, Id, Span};
 use crate::observe::ObservedEvent;
 use crate::observe::chain::ChainLine;
 use crate::observe::trace::{DisplayNames, Trace};
-use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
+use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId, PoolId};
 use crate::world::messages::fact::{Fact, RolloutStage, StepPhase, UpgradeUnit};
 use crate::world::store::change::ApiError;
 use crate::world::store::objects::{Component, Endpoint, NodeReady};
@@ -27,10 +27,14 @@ fn workload_name(names: &DisplayNames, app: AppId) -> &str {
     names.apps.get(app).map_or("a workload", String::as_str)
 }
 
+fn pool_title(names: &DisplayNames, pool: PoolId) -> String {
+    format!("node pool {}", names.pools.get(pool).map_or("(unknown)", String::as_str))
+}
+
 fn node_or_group_name(names: &DisplayNames, unit: UpgradeUnit) -> String {
     match unit {
         UpgradeUnit::Node(id) => node_name(names, id).to_owned(),
-        UpgradeUnit::Pool(pool) => format!("node pool {}", pool.index() + 1),
+        UpgradeUnit::Pool(pool) => pool_title(names, pool),
         UpgradeUnit::Masters => "the control plane".to_owned(),
         UpgradeUnit::Cluster => "the cluster".to_owned(),
     }
@@ -223,9 +227,9 @@ fn describe_rollout(app: &str, stage: RolloutStage, percent: u32) -> String {
 }
 
 /// Describes a refused instance launch; `None` for other events.
-fn describe_cloud_event(fact: &Fact) -> Option<String> {
+fn describe_cloud_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
     let Fact::LaunchRefused { pool, slot, why } = *fact else { return None };
-    let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", pool.index() + 1));
+    let group = pool.map_or("the control plane".to_owned(), |pool| pool_title(names, pool));
     Some(format!("failed to launch node {} of {group}: {}", slot + 1, why.name()))
 }
 
@@ -288,7 +292,7 @@ fn describe_component_event(fact: &Fact, names: &DisplayNames) -> Option<String>
         .or_else(|| describe_etcd_event(fact, names))
         .or_else(|| describe_control_plane_event(fact))
         .or_else(|| describe_request_event(fact, names))
-        .or_else(|| describe_cloud_event(fact))
+        .or_else(|| describe_cloud_event(fact, names))
         .or_else(|| describe_api_client_event(fact, names))
         .or_else(|| describe_operator_event(fact, names))
 }

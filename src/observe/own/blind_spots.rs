@@ -14,6 +14,8 @@ pub(crate) enum BlindSpot {
     Tasks,
     /// A node whose readiness is read was off while no control plane could mark it.
     Nodes,
+    /// A condition reads the lost requests, and no workload has clients.
+    Requests,
 }
 
 impl BlindSpot {
@@ -44,6 +46,7 @@ impl BlindSpot {
             BlindSpot::Tasks => {
                 "cannot see killed tasks, because no workload that it reads has a `task_time`; state one"
             }
+            BlindSpot::Requests => "cannot see lost requests, because no workload has clients; give one `traffic`",
             BlindSpot::Nodes => {
                 "cannot see that a node was off, because no control plane was left to mark it; keep the API available"
             }

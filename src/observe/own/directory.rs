@@ -44,6 +44,10 @@ impl UnknownName {
         };
         UnknownName { problem: format!("`{name}` matches no {noun}"), help }
     }
+
+    pub(crate) fn no_pods() -> UnknownName {
+        UnknownName { problem: "there is no pod to apply it to".to_owned(), help: "add a workload".to_owned() }
+    }
 }
 
 impl fmt::Display for UnknownName {

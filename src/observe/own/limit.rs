@@ -2,6 +2,7 @@
 
 use super::directory::Directory;
 use super::measure::{Measure, Scope, Subject};
+use super::members::{MemberKind, Status};
 use super::view::{View, affected_node, changed_pod};
 use crate::base::{IdVec, IntOrPercent, Ratio, Span};
 use crate::world::ids::AppId;
@@ -51,6 +52,24 @@ impl Side {
 /// `None` allows any value.
 pub(crate) type Bound = Option<IntOrPercent>;
 
+/// The state that a limit with `per = "node"` or `per = "pod"` forbids. Each object has the value 0 or 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Lapse {
+    pub(crate) kind: MemberKind,
+    pub(crate) status: Status,
+    pub(crate) side: Side,
+}
+
+impl Lapse {
+    /// The value of an object that is in the state, or is not.
+    pub(crate) const fn value(self, has_lapsed: bool) -> u32 {
+        match self.side {
+            Side::Min => !has_lapsed as u32,
+            Side::Max => has_lapsed as u32,
+        }
+    }
+}
+
 /// An entry of `[invariant]`.
 #[derive(Clone, Debug)]
 pub(crate) struct Limit {
@@ -63,6 +82,8 @@ pub(crate) struct Limit {
     pub(crate) is_at_end: bool,
     /// The key `for`: how long the bound may be exceeded at a stretch.
     pub(crate) grace: Option<Span>,
+    /// Set if the limit applies to each node or pod by itself.
+    pub(crate) lapse: Option<Lapse>,
 }
 
 impl Limit {

@@ -4,8 +4,9 @@ use super::directory::{Directory, UnknownName};
 use super::limit::LimitSet;
 use super::measure::{Measure, Scope, Subject};
 use super::view::View;
-use crate::base::words::listed;
-use crate::base::{Collect, VecSet, Version};
+use crate::base::words::{format_duration, listed};
+use crate::base::{Collect, Span, VecSet, Version};
+use crate::observe::ObservedEvent;
 use crate::world::ids::{AppId, NodeId, PodId};
 
 /// The most values that the message of a violation quotes. The last ones decide a condition that stops early.
@@ -56,6 +57,8 @@ pub(super) enum Lookup {
     /// Another figure of the cluster, by the name of its accessor.
     Figure(&'static str, i64),
     ApiServer(Version),
+    /// How long a node or pod has been in a state, by the name of its accessor.
+    Age(&'static str, Span),
 }
 
 /// Of the nodes or pods that a condition has read, those that most likely decided it.
@@ -98,11 +101,18 @@ impl<I: Copy + PartialEq> Suspects<I> {
 }
 
 /// What one evaluation has read.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Reads {
     pub(super) values: Vec<Lookup>,
     pub(super) nodes: Suspects<NodeId>,
     pub(super) pods: Suspects<PodId>,
+    /// Whether it has read the time, or an age that grows.
+    pub(super) has_clock: bool,
+    /// Whether one of those ages is that of a state which should end.
+    pub(super) has_transient_age: bool,
+    /// The event from which the last of them counts.
+    pub(super) onset: Option<ObservedEvent>,
+    pub(super) has_losses: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -120,6 +130,24 @@ impl Reads {
         self.values.clear();
         self.nodes.clear();
         self.pods.clear();
+        self.has_clock = false;
+        self.has_transient_age = false;
+        self.onset = None;
+        self.has_losses = false;
+    }
+
+    /// The last workloads whose Ready or serving pods it has counted.
+    pub(super) fn counted_workloads(&self) -> Vec<AppId> {
+        let mut apps = Vec::new();
+        for lookup in &self.values[self.values.len().saturating_sub(MAX_QUOTED_VALUES)..] {
+            if let Lookup::Measure(measure, subject, _) = lookup
+                && let Some(app) = subject.target.workload().filter(|app| !apps.contains(app))
+                && measure.counts_available_pods()
+            {
+                apps.push(app);
+            }
+        }
+        apps
     }
 
     /// The values as a clause. Empty if there are none.
@@ -143,6 +171,7 @@ impl Lookup {
                 format!("{} had {}", directory.title(subject.target), directory.phrase(measure, subject, value))
             }
             Lookup::Figure(name, value) => format!("{name}() was {value}"),
+            Lookup::Age(name, age) => format!("{name}() was {}", format_duration(age.as_secs_f64())),
             Lookup::ApiServer(version) => format!("an API server ran {version}"),
         }
     }

@@ -4,8 +4,9 @@ use std::fmt;
 
 use super::lookups::{describe_node, describe_pod};
 use super::measure::{Measure, Target};
+use super::members::{Member, Status};
 use super::state::{ClusterState, WorkloadState};
-use crate::base::Version;
+use crate::base::{Span, Version};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::instance::Instance;
 
@@ -59,6 +60,42 @@ impl<'a> PodState<'a> {
         is_terminating
     }
 
+    /// The time since the pod was created. Like each age, it counts from the start of the run at the earliest.
+    pub fn age(&self) -> Span {
+        self.time_in(Status::Present, "age")
+    }
+
+    /// How long the pod has been [Ready](Self::is_ready). Zero if it is not.
+    pub fn ready_for(&self) -> Span {
+        self.time_in(Status::Ready, "ready_for")
+    }
+
+    /// How long the pod has not been Ready. Zero if it is Ready or terminating.
+    pub fn unready_for(&self) -> Span {
+        self.time_in(Status::Unready, "unready_for")
+    }
+
+    /// How long the pod has waited for a node. Zero if it has one.
+    pub fn pending_for(&self) -> Span {
+        self.time_in(Status::Pending, "pending_for")
+    }
+
+    /// The time since the pod's deletion was requested. Zero if it was not.
+    pub fn terminating_for(&self) -> Span {
+        self.time_in(Status::Terminating, "terminating_for")
+    }
+
+    /// The whole cluster at the same time.
+    pub const fn cluster(&self) -> ClusterState<'a> {
+        self.cluster
+    }
+
+    fn time_in(&self, status: Status, accessor: &'static str) -> Span {
+        let age = self.cluster.age(Member::Pod(self.id), status, accessor);
+        self.note(age.is_some() && status.is_transient());
+        age.unwrap_or(Span::ZERO)
+    }
+
     fn note(&self, is_unusual: bool) {
         self.cluster.note(|lookups| lookups.reads.pods.add(self.id, is_unusual));
     }
@@ -106,8 +143,7 @@ impl<'a> NodeState<'a> {
     /// Whether the node is registered and Ready.
     pub fn is_ready(&self) -> bool {
         let is_ready = self.cluster.view.is_ready(self.id);
-        let group = Target::Group(self.cluster.view.instances[self.id].pool);
-        self.cluster.note(|lookups| lookups.fallible.push((Measure::ReadyNodes, group.into())));
+        self.note_readiness();
         self.note(!is_ready);
         is_ready
     }
@@ -117,6 +153,51 @@ impl<'a> NodeState<'a> {
         let is_cordoned = self.cluster.view.is_cordoned(self.id);
         self.note(is_cordoned);
         is_cordoned
+    }
+
+    /// The time since the node registered. Like each age, it counts from the start of the run at the earliest.
+    pub fn age(&self) -> Span {
+        self.time_in(Status::Present, "age")
+    }
+
+    /// How long the node has been Ready. Zero if it is not.
+    pub fn ready_for(&self) -> Span {
+        self.note_readiness();
+        self.time_in(Status::Ready, "ready_for")
+    }
+
+    /// How long the node has not been Ready. Zero if it is.
+    pub fn unready_for(&self) -> Span {
+        self.note_readiness();
+        self.time_in(Status::Unready, "unready_for")
+    }
+
+    /// How long the node has been [cordoned](Self::is_cordoned). Zero if it is not.
+    pub fn cordoned_for(&self) -> Span {
+        self.time_in(Status::Cordoned, "cordoned_for")
+    }
+
+    /// The pods of all workloads on the node, including terminating ones.
+    pub fn pods(&self) -> impl Iterator<Item = PodState<'a>> + use<'a> {
+        let id = self.id;
+        self.note(false);
+        self.cluster.all_pods().filter(move |pod| pod.cluster.view.pod(pod.id).node == Some(id))
+    }
+
+    /// The whole cluster at the same time.
+    pub const fn cluster(&self) -> ClusterState<'a> {
+        self.cluster
+    }
+
+    fn time_in(&self, status: Status, accessor: &'static str) -> Span {
+        let age = self.cluster.age(Member::Node(self.id), status, accessor);
+        self.note(age.is_some() && status.is_transient());
+        age.unwrap_or(Span::ZERO)
+    }
+
+    fn note_readiness(&self) {
+        let group = Target::Group(self.instance().pool);
+        self.cluster.note(|lookups| lookups.fallible.push((Measure::ReadyNodes, group.into())));
     }
 
     pub(super) fn instance(&self) -> &'a Instance {

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use super::limit::LimitSet;
 use super::measure::Measure;
+use super::members::Member;
 use super::stretch::Stretch;
 use super::view::{View, affected_node, changed_pod};
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time, VecMap};
 use crate::observe::ObservedEvent;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::Fact;
@@ -25,6 +26,8 @@ pub(crate) struct Reading {
     pub(crate) cause: Option<ObservedEvent>,
     /// For `pods-per-node`, the node that has the value.
     pub(crate) host: Option<NodeId>,
+    /// The node or pod that has the value, if the limit applies to each. The gauge's first reading is for all others.
+    pub(crate) member: Option<Member>,
     /// The index of the gauge's reading before this one.
     previous: Option<usize>,
 }
@@ -108,6 +111,8 @@ pub(crate) struct LimitMonitor {
     pub(crate) readings: Vec<Reading>,
     /// For each gauge, the index of its last entry in `readings`.
     latest: Vec<usize>,
+    /// For each gauge and each of its nodes or pods that is in the forbidden state, the index of that reading.
+    lapsed: VecMap<(usize, Member), usize>,
     /// Whether all improvements are kept, as a chart needs them.
     keeps_all: bool,
 }
@@ -117,7 +122,12 @@ impl LimitMonitor {
     pub(crate) fn new(set: Arc<LimitSet>, view: View<'_>, keeps_all: bool) -> LimitMonitor {
         let latest = Vec::from_iter(0..set.gauges.len());
         let readings = latest.iter().map(|gauge| read(&set, *gauge, view)).collect();
-        LimitMonitor { set, readings, latest, keeps_all }
+        let mut monitor = LimitMonitor { set, readings, latest, lapsed: VecMap::new(), keeps_all };
+        let set = Arc::clone(&monitor.set);
+        for gauge in (0..set.gauges.len()).filter(|gauge| set.limit_of(*gauge).lapse.is_some()) {
+            monitor.observe_members(gauge, &Member::all(view), None, view);
+        }
+        monitor
     }
 
     pub(crate) fn set(&self) -> &LimitSet {
@@ -128,10 +138,15 @@ impl LimitMonitor {
     pub(crate) fn observe(&mut self, event: &ObservedEvent, disturbed: &[PodId], view: View<'_>) {
         // A restore also rewinds the desired replicas, without an event for each workload.
         let restored = if matches!(event.fact, Fact::Restored { .. }) { self.latest.len() } else { 0 };
-        let changed = self.set.changed_by(event.fact, view).into_iter().flatten().copied();
-        let serving = disturbed.iter().flat_map(|pod| self.set.serving_gauges(view.store.pods().app(*pod)));
+        let set = Arc::clone(&self.set);
+        let changed = set.changed_by(event.fact, view).into_iter().flatten().copied();
+        let serving = disturbed.iter().flat_map(|pod| set.serving_gauges(view.store.pods().app(*pod)));
         for gauge in changed.chain(serving.copied()).chain(0..restored) {
-            let limit = self.set.limit_of(gauge);
+            let limit = set.limit_of(gauge);
+            if limit.lapse.is_some() {
+                self.observe_members(gauge, &touched_members(event.fact, disturbed, view), Some(*event), view);
+                continue;
+            }
             let last = &self.readings[self.latest[gauge]];
             let now = read(&self.set, gauge, view);
             let is_kept = match self.keeps_all || limit.allows_recovery() {
@@ -145,12 +160,37 @@ impl LimitMonitor {
         }
     }
 
+    /// Adds a reading for each of the `members` that has entered or left the state which the gauge forbids.
+    fn observe_members(&mut self, gauge: usize, members: &[Member], cause: Option<ObservedEvent>, view: View<'_>) {
+        let Some(lapse) = self.set.limit_of(gauge).lapse else { return };
+        let subject = self.set.gauges[gauge].subject;
+        for &member in members.iter().filter(|member| member.kind() == lapse.kind) {
+            let has_lapsed = member.belongs_to(subject, view) && member.is(lapse.status, view);
+            if has_lapsed == self.lapsed.contains_key(&(gauge, member)) {
+                continue;
+            }
+            match has_lapsed {
+                true => self.lapsed.insert((gauge, member), self.readings.len()),
+                false => self.lapsed.remove(&(gauge, member)),
+            };
+            let value = lapse.value(has_lapsed);
+            self.readings.push(Reading { value, cause, member: Some(member), ..self.readings[gauge] });
+        }
+    }
+
     /// The readings that count. Those at the end do only if the run `has_settled`.
     pub(crate) fn judged(&self, has_settled: bool) -> impl Iterator<Item = &Reading> {
-        let counts = move |index: usize, gauge: usize| {
-            !self.set.limit_of(gauge).is_at_end || has_settled && self.latest[gauge] == index
+        let counts = move |index: usize, reading: &Reading| {
+            !self.set.limit_of(reading.gauge).is_at_end || has_settled && self.is_current(index, reading)
         };
-        self.readings.iter().enumerate().filter(move |(index, it)| counts(*index, it.gauge)).map(|(_, it)| it)
+        self.readings.iter().enumerate().filter(move |(index, it)| counts(*index, it)).map(|(_, it)| it)
+    }
+
+    fn is_current(&self, index: usize, reading: &Reading) -> bool {
+        match reading.member {
+            Some(member) => self.lapsed.get(&(reading.gauge, member)) == Some(&index),
+            None => self.latest[reading.gauge] == index,
+        }
     }
 
     /// The bound of a reading, as a count, in a run with this number of injected faults.
@@ -168,17 +208,18 @@ impl LimitMonitor {
     /// ends exact.
     pub(crate) fn excursions(&self, faults: u32, end: Time) -> Vec<Excursion<'_>> {
         let mut all: Vec<Excursion<'_>> = Vec::new();
-        let mut open: Vec<Option<usize>> = vec![None; self.latest.len()];
+        let mut open = VecMap::new();
         for reading in &self.readings {
-            match (open[reading.gauge], self.excess(reading, faults)) {
+            let key = (reading.gauge, reading.member);
+            match (open.get(&key).copied(), self.excess(reading, faults)) {
                 (None, 0) => {}
                 (None, excess) => {
-                    open[reading.gauge] = Some(all.len());
+                    open.insert(key, all.len());
                     let stretch = Stretch { start: reading.at(), end, is_open: true };
                     all.push(Excursion { stretch, steps: vec![(reading, excess)] });
                 }
                 (Some(index), 0) => {
-                    open[reading.gauge] = None;
+                    open.remove(&key);
                     all[index].stretch.end = reading.at();
                     all[index].stretch.is_open = false;
                 }
@@ -190,26 +231,40 @@ impl LimitMonitor {
 
     /// When the last of the current excursions reaches its `for`.
     pub(crate) fn deadline(&self, faults: u32) -> Option<Time> {
-        (0..self.latest.len()).filter_map(|gauge| self.deadline_of(gauge, faults)).max()
+        let current = self.latest.iter().chain(self.lapsed.values());
+        current.filter_map(|index| self.deadline_of(&self.readings[*index], faults)).max()
     }
 
-    fn deadline_of(&self, gauge: usize, faults: u32) -> Option<Time> {
-        let grace = self.set.limit_of(gauge).grace?;
-        let latest = &self.readings[self.latest[gauge]];
+    fn deadline_of(&self, latest: &Reading, faults: u32) -> Option<Time> {
+        let grace = self.set.limit_of(latest.gauge).grace?;
         let history = successors(Some(latest), |reading| Some(&self.readings[reading.previous?]));
         let first = history.take_while(|reading| self.excess(reading, faults) > 0).last()?;
         Some(first.at() + grace)
     }
 }
 
+/// The nodes and pods whose state the fact may have changed.
+fn touched_members(fact: Fact, disturbed: &[PodId], view: View<'_>) -> Vec<Member> {
+    if let Fact::Restored { .. } = fact {
+        return Member::all(view);
+    }
+    Member::changed_by(&fact).into_iter().chain(disturbed.iter().copied().map(Member::Pod)).collect_vec()
+}
+
 fn read(set: &LimitSet, gauge: usize, view: View<'_>) -> Reading {
     let limit = set.limit_of(gauge);
     let subject = set.gauges[gauge].subject;
     let spread = subject.target.workload().filter(|_| limit.measure == Measure::PodsPerNode);
+    let (value, total) = match limit.lapse {
+        Some(lapse) => (lapse.value(false), 1),
+        None if limit.is_relative() => (view.read(limit.measure, subject), view.total(limit.measure, subject)),
+        None => (view.read(limit.measure, subject), 0),
+    };
     Reading {
         gauge,
-        value: view.read(limit.measure, subject),
-        total: if limit.is_relative() { view.total(limit.measure, subject) } else { 0 },
+        value,
+        total,
+        member: None,
         cause: None,
         host: spread.and_then(|app| view.fullest_node(app)).map(|(node, _)| node),
         previous: None,

@@ -7,9 +7,10 @@ use super::blind_spots::BlindSpot;
 use super::directory::{Directory, UnknownName};
 use super::lookups::{Lookup, Lookups};
 use super::measure::{Measure, Scope, Subject, Target};
+use super::members::{Ages, Member, MemberKind, Status};
 use super::objects::{NodeState, PodState};
 use super::view::View;
-use crate::base::{Span, Time, Version};
+use crate::base::{Collect, Span, Time, Version};
 use crate::world::ids::{AppId, NodeId};
 
 /// What no API object tells about the control plane.
@@ -28,6 +29,7 @@ pub struct ClusterState<'a> {
     pub(super) view: View<'a>,
     pub(super) directory: &'a Directory,
     plane: ControlPlaneState<'a>,
+    ages: &'a Ages,
     pub(super) lookups: Option<&'a Mutex<Lookups>>,
 }
 
@@ -37,12 +39,14 @@ impl<'a> ClusterState<'a> {
         view: View<'a>,
         directory: &'a Directory,
         plane: ControlPlaneState<'a>,
+        ages: &'a Ages,
     ) -> ClusterState<'a> {
-        ClusterState { time, view, directory, plane, lookups: None }
+        ClusterState { time, view, directory, plane, ages, lookups: None }
     }
 
     /// The time since the start of the run.
     pub fn time(&self) -> Span {
+        self.note(|lookups| lookups.reads.has_clock = true);
         self.time.since(Time::ZERO)
     }
 
@@ -145,8 +149,9 @@ impl<'a> ClusterState<'a> {
     }
 
     /// The number of client requests reported as lost so far. Losses are counted per interval, so they can be reported
-    /// late, but no later than the end of the run.
+    /// late, but no later than the end of the run. Without clients, a condition that reads it is undecided at best.
     pub fn lost(&self) -> u64 {
+        self.note(|lookups| lookups.reads.has_losses = true);
         self.note_figure("lost", self.view.statistics.lost as i64);
         self.view.statistics.lost
     }
@@ -156,6 +161,27 @@ impl<'a> ClusterState<'a> {
         let steps = self.view.statistics.upgrade_steps_in_progress().count();
         self.note_figure("steps_under_way", steps as i64);
         steps
+    }
+
+    /// The objects to which `for_each_node` or `for_each_pod` applies.
+    pub(super) fn members(&self, kind: MemberKind) -> Vec<Member> {
+        match kind {
+            MemberKind::Node => self.all_nodes().map(|node| Member::Node(node.id)).collect_vec(),
+            MemberKind::Pod => self.all_pods().map(|pod| Member::Pod(pod.id)).collect_vec(),
+        }
+    }
+
+    /// How long the member has been in this state. `None` if it is not. `accessor` names the value in messages.
+    pub(super) fn age(&self, member: Member, status: Status, accessor: &'static str) -> Option<Span> {
+        let onset = self.ages.onset(member, status)?;
+        let age = self.time.since(onset.at());
+        self.note(|lookups| {
+            lookups.reads.values.push(Lookup::Age(accessor, age));
+            lookups.reads.has_clock = true;
+            lookups.reads.has_transient_age |= status.is_transient();
+            lookups.reads.onset = onset.0;
+        });
+        Some(age)
     }
 
     pub(super) const fn recording<'r>(&self, lookups: &'r Mutex<Lookups>) -> ClusterState<'r>

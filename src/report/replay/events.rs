@@ -139,17 +139,11 @@ fn is_routine(fact: &Fact) -> bool {
 }
 
 /// Describes an event. Empty if it has no description, or only the provider could observe it.
-fn describe(fact: &Fact, trace: &Trace, backdrop: &Backdrop, is_managed: bool) -> String {
+fn describe(fact: &Fact, trace: &Trace, is_managed: bool) -> String {
     if is_managed && is_hidden_by_provider(fact) {
         return String::new();
     }
     let text = text::fact(fact, &trace.names);
-    if let Fact::StepBegan { unit: UpgradeUnit::Pool(pool), .. } | Fact::StepEnded { unit: UpgradeUnit::Pool(pool), .. } =
-        *fact
-        && let Some(name) = backdrop.pool_name(pool)
-    {
-        return text.replacen(&format!("node pool {}", pool.0 + 1), &format!("node pool {name}"), 1);
-    }
     let is_on_master = node_of_trace_event(fact).is_some_and(|node| trace.names.master_of[node].is_some());
     // A reader would otherwise look for the node in the cluster.
     if is_managed && is_on_master { format!("{text} (managed by the provider)") } else { text }
@@ -172,7 +166,7 @@ pub(super) fn event_list(
     include_pods: bool,
     include_etcd: bool,
 ) -> HtmlReplayEventList {
-    let describe = |record: &ObservedEvent| describe(&record.fact, trace, backdrop, !include_etcd);
+    let describe = |record: &ObservedEvent| describe(&record.fact, trace, !include_etcd);
     // Note only whether each trace record has a description, without keeping the text. A trace can have millions of
     // records, and only a few thousand are listed.
     let has_description = trace.records.iter().map(|record| !describe(record).is_empty()).collect_vec();

@@ -189,9 +189,13 @@ impl Gap {
     }
 
     pub(crate) fn accept_flag(&self) -> String {
-        let quote = if self.id.contains(' ') { "'" } else { "" };
-        format!("--accept {quote}{}{quote}", self.id)
+        accept_flag(&self.id)
     }
+}
+
+pub(crate) fn accept_flag(id: &str) -> String {
+    let quote = if id.contains(' ') { "'" } else { "" };
+    format!("--accept {quote}{id}{quote}")
 }
 
 impl Scenario {

@@ -79,6 +79,10 @@ impl Extensions {
         self.custom_catalog_entries().map(|entry| entry.name)
     }
 
+    pub(crate) fn has_strategy(&self, entry: &StrategyEntry) -> bool {
+        self.strategies.iter().any(|own| std::ptr::eq(*own, entry))
+    }
+
     /// Lets any one run of a search satisfy the `sometimes` invariants.
     pub(in crate::scenario) fn pool_sometimes(&mut self) {
         for invariant in self.invariants.iter_mut().filter(|invariant| invariant.when == When::Sometimes) {

@@ -8,8 +8,9 @@ use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, code};
 use crate::observe::invariants;
 use crate::observe::own::directory::{Directory, UnknownName};
-use crate::observe::own::limit::{Bound, Limit, LimitSet, Side};
+use crate::observe::own::limit::{Bound, Lapse, Limit, LimitSet, Side};
 use crate::observe::own::measure::{Measure, Scope, Subject, Target};
+use crate::observe::own::members::MemberKind;
 use crate::scenario::loading::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, names, optional, required};
 use crate::scenario::workload::objects::ObjectName;
@@ -28,6 +29,10 @@ const RESERVED_NAMES: [&str; 9] =
 /// Each choice of `when`, and whether it means the end of the run.
 const TIMES: [(&str, bool); 2] = [("always", false), ("at-end", true)];
 
+/// Each choice of `per`, and the kind of object that it names.
+const PARTS: [(&str, Option<MemberKind>); 3] =
+    [("zone", None), ("node", Some(MemberKind::Node)), ("pod", Some(MemberKind::Pod))];
+
 const BOUND: Shape = Shape::Schema(|| json!({ "anyOf": [{ "const": ANY }, Shape::IntOrPercent.schema()] }));
 
 keys! { pub(in crate::scenario) static INVARIANT_KEYS = [
@@ -37,7 +42,8 @@ keys! { pub(in crate::scenario) static INVARIANT_KEYS = [
         "The workloads or node pools, each of which must keep the limit. `*` stands for any characters. Without it, \
          the limit is on the whole cluster.",
     ),
-    PER = optional("per", Shape::Choice(|| vec!["zone"])).about("Applies the limit in each zone."),
+    PER = optional("per", Shape::Choice(|| names(&PARTS)))
+        .about("Applies the limit in each zone, or to each node or pod, which then has its own time under `for`."),
     MIN = optional("min", BOUND).about("The lowest allowed value. A percentage rounds up."),
     MAX = optional("max", BOUND).about("The highest allowed value. A percentage rounds down."),
     WHEN = optional("when", Shape::Choice(|| names(&TIMES)))
@@ -134,7 +140,7 @@ impl Parser<'_> {
         let measure = measured.choice(&Measure::ALL.map(|measure| (measure.name(), measure)));
         let of = reader.get(OF);
         let per = reader.get(PER);
-        let is_per_zone = per.choice(&[("zone", ())]).is_some();
+        let part = per.choice(&PARTS);
         let is_at_end = reader.get(WHEN).choice(&TIMES).unwrap_or_default();
         let grace = self.read_grace(&reader.get(FOR), is_at_end);
         let bounds = self.read_bounds(&mut reader, measure);
@@ -142,12 +148,41 @@ impl Parser<'_> {
         let measure = measure?;
         let targets = self.targets(measure, &of, measured.place());
         let (side, bounds) = bounds?;
-        let limit = Limit { name: self.name.to_owned(), measure, side, bounds, is_at_end, grace };
-        let subjects = match is_per_zone {
-            true => self.split_by_zone(&limit, &targets, per.place()),
-            false => targets.into_iter().map(Subject::from).collect_vec(),
+        let mut limit = Limit { name: self.name.to_owned(), measure, side, bounds, is_at_end, grace, lapse: None };
+        if let Some(Some(kind)) = part {
+            limit.lapse = Some(self.lapse(&limit, kind, per.place())?);
+        }
+        let subjects = match part {
+            Some(None) => self.split_by_zone(&limit, &targets, per.place()),
+            Some(Some(_)) | None => targets.into_iter().map(Subject::from).collect_vec(),
         };
         Some((limit, subjects))
+    }
+
+    /// What a limit forbids each node or pod. A single one counts as 0 or 1, so only one bound tests anything.
+    fn lapse(&self, limit: &Limit, kind: MemberKind, place: InputLocation) -> Option<Lapse> {
+        let lapse_of = |measure: Measure| measure.lapse().filter(|lapse| lapse.kind == kind);
+        let noun = kind.noun();
+        let Some(lapse) = lapse_of(limit.measure) else {
+            let fitting = Measure::ALL.into_iter().filter(|measure| lapse_of(*measure).is_some());
+            let help = format!("remove `per`, or use one of {}", fitting.map(Measure::name).collect_vec().join(", "));
+            self.error(place, &format!("{} has no value for a single {noun}", limit.measure.name()), &help);
+            return None;
+        };
+        let bound = lapse.value(false);
+        let is_other = |(faults, _): &(u32, Bound)| limit.count(*faults, 1).is_some_and(|count| count != bound);
+        if limit.side != lapse.side || limit.bounds.iter().any(is_other) {
+            let problem = format!("a single {noun} counts as 0 or 1, so this limit tests nothing");
+            self.error(
+                place,
+                &problem,
+                &format!("write {} = {bound}, with `for` to allow some time", lapse.side.key()),
+            );
+        }
+        if kind == MemberKind::Pod && self.spec.apps.is_empty() {
+            self.unknown(place, &UnknownName::no_pods());
+        }
+        Some(lapse)
     }
 
     fn read_grace(&self, item: &Item<'_>, is_at_end: bool) -> Option<Span> {

@@ -59,6 +59,11 @@ rules! {
         source: GUIDE,
         remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
     }
+    SlowNode "slow-node" Violation {
+        explanation: "One node stays cordoned or unready for longer than an invariant allows.",
+        fix: "shorten its drain and the time until it is back in service, or allow more time",
+        source: GUIDE,
+    }
     NodeLimit "node-limit" Violation {
         explanation: "The upgrade changes more nodes at a time than an invariant allows.",
         fix: "upgrade fewer nodes at a time, or choose another strategy with `rollproof compare`",
@@ -112,6 +117,9 @@ pub(in crate::search) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>)
         Measure::PendingPods if is_timed => RootCause::PendingLimit,
         Measure::PendingPods => RootCause::BriefPending,
         Measure::PodsPerNode => RootCause::SpreadLimit,
+        Measure::ReadyNodes | Measure::CordonedNodes | Measure::UnreadyNodes if is_timed && limit.lapse.is_some() => {
+            RootCause::SlowNode
+        }
         Measure::ReadyNodes if limit.side == Side::Min => RootCause::CapacityLimit,
         Measure::ReadyNodes
         | Measure::CordonedNodes

@@ -52,8 +52,7 @@ pub(super) fn describe(index: &ScenarioIndex<'_>, breach: &Breach, trace: &Trace
 /// Whether the measure counts a pod in this stage. A program's condition may count any.
 fn prolongs(stage: PodStartupStage, measure: Option<Measure>) -> bool {
     let Some(measure) = measure else { return true };
-    let counts_unready = matches!(measure, Measure::ReadyPods | Measure::ServingPods | Measure::UnavailablePods);
-    counts_unready || measure == Measure::PendingPods && stage == PodStartupStage::Scheduling
+    measure.counts_available_pods() || measure == Measure::PendingPods && stage == PodStartupStage::Scheduling
 }
 
 const fn next_stage(stage: PodStartupStage) -> Option<PodStartupStage> {

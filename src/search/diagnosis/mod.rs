@@ -10,6 +10,7 @@ mod delays;
 pub(crate) mod explain;
 pub(super) mod guesses;
 mod location;
+mod missing;
 mod needs;
 mod operators;
 mod preflight;
@@ -141,7 +142,9 @@ pub(super) fn add_findings(
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
             // If the rerun in which the drain-blocking pods are made evictable cannot be simulated, keep the findings
             // so far. Report no error, because the user did not write that scenario.
-            Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Broken { .. }) => break,
+            Err(
+                RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_) | RunError::Broken { .. },
+            ) => break,
         };
         events += rerun.outcome.events;
         let blame = Blame::new(&unblocked, &rerun.outcome, run_options);

@@ -28,7 +28,9 @@ pub(super) fn describe(
     let traced = trace.zip(breach.cause);
     let trigger = traced.map(|(trace, cause)| trigger(trace, &cause));
     let delay = trace.and_then(|trace| super::delays::describe(index, breach, trace));
-    let details = [trigger, delay.clone(), finding.details];
+    let missing = trace.and_then(|trace| super::missing::describe(index.scenario, breach, trace));
+    let circumstances = sentences([missing, delay, finding.details]);
+    let details = [trigger, circumstances.clone()];
     let location = original.invariant_location(&claim.name).or(finding.location);
     Finding {
         object,
@@ -38,7 +40,7 @@ pub(super) fn describe(
         problem: breach.problem.clone(),
         details: sentences(details),
         chain: traced.map(|(trace, cause)| text::causal_chain_to(trace, &cause)).unwrap_or_default(),
-        breach: Some(Breach { delay, ..breach.clone() }),
+        breach: Some(Breach { circumstances, ..breach.clone() }),
         ..finding
     }
 }

@@ -311,7 +311,7 @@ impl NoUpgradeBaselineSimulator {
         let cluster = &self.clusters[run_spec.cluster_index];
         let scenario = cluster.extended_scenario(faults_end.unwrap_or(begin));
         let mut run = match cluster.start_simulation(&scenario, run_spec.seed) {
-            Err(RunError::NeverHealthy(_) | RunError::Invariant(_)) => return Ok(None),
+            Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_)) => return Ok(None),
             run => run?,
         };
         for ((fault, at), target) in faults.iter().zip(&run_spec.targets) {

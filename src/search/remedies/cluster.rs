@@ -86,7 +86,7 @@ impl ScenarioIndex<'_> {
             return Remedy::with_only_manual_steps(
                 "Kubespray's own order causes this: it restarts a control-plane node's kubelet at the new version \
                  before its API server, and no setting of the strategy changes that. Accept it with --accept \
-                 violation:version-skew, or upgrade with kubeadm (--strategy kubeadm)",
+                 violation:version-skew, or upgrade with the strategy kubeadm",
             );
         }
         let plane = &self.scenario.spec.control_plane;

@@ -348,7 +348,9 @@ pub(crate) fn catch_run_failure<R>(
         Ok(Ok(found)) => Ok(found),
         Ok(Err(RunError::Stopped { .. })) => Err(SearchFailure::Stopped),
         Ok(Err(ref error @ RunError::NeverHealthy(ref cause))) => Err(broken(error.to_string(), Some(cause.obstacle))),
-        Ok(Err(error @ (RunError::Invariant(_) | RunError::Broken { .. }))) => Err(broken(error.to_string(), None)),
+        Ok(Err(error @ (RunError::Invariant(_) | RunError::Misaimed(_) | RunError::Broken { .. }))) => {
+            Err(broken(error.to_string(), None))
+        }
         Err(panic) => Err(broken(panic_message(&*panic).unwrap_or("panic without a message").to_owned(), None)),
     }
 }

@@ -123,8 +123,11 @@ pub(super) fn removed_findings<'f>(
             Ok((run, _)) => {
                 candidates.retain(|it| !persists(it, &run.outcome) && !is_replaced(it, known, &run.outcome))
             }
-            Err(RunError::NeverHealthy(_) | RunError::Invariant(_)) if !replays.contains(&seed) => {}
-            Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Broken { .. }) => candidates.clear(),
+            Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_))
+                if !replays.contains(&seed) => {}
+            Err(
+                RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_) | RunError::Broken { .. },
+            ) => candidates.clear(),
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
         }
         if candidates.is_empty() {

@@ -87,6 +87,8 @@ pub(super) fn run_if_simulable(
     match complete::run_with_detail_level(OutcomeDetailLevel::Findings, scenario, seed, run_options) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
-        Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Broken { .. }) => Ok(None),
+        Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Misaimed(_) | RunError::Broken { .. }) => {
+            Ok(None)
+        }
     }
 }

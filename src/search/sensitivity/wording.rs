@@ -61,7 +61,7 @@ pub(super) fn describe_run_failure(
     let size = downtime.map(|time| format!(" ({} of downtime)", format_duration(time.as_secs_f64())));
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Horizon, ..) if outcome.verdict == Verdict::Undecided => {
-            "the run reaches a simulation limit; raise it with --set limits.horizon=TIME".to_owned()
+            "the run reaches a simulation limit; raise `limits.horizon`".to_owned()
         }
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()

@@ -39,7 +39,8 @@ impl Simulation {
         let api_verdict = self.api_verdict_time(scenario).unwrap_or(Time::ZERO);
         let settled = recovery.max(calm_from + scenario.spec.tail).max(api_verdict).max(self.reaction_time());
         let settled = settled.max(self.task_deadline());
-        let overdue = self.monitors.as_ref().and_then(|monitors| monitors.deadline(scenario));
+        let overdue =
+            self.monitors.as_ref().and_then(|monitors| monitors.deadline(scenario, &self.world, &self.statistics));
         // An overdue invariant gets time to recover, so that the measured duration does not depend on its limit.
         overdue.map_or(settled, |overdue| settled.max(overdue).max(calm_from + self.stall_timeout))
     }

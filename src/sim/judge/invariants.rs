@@ -5,11 +5,13 @@ use crate::base::words::{clock, format_duration};
 use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::ObservedEvent;
 use crate::observe::causes::text;
-use crate::observe::own::condition::{InvariantFailure, Tracked, When};
+use crate::observe::own::blind_spots::BlindSpot;
+use crate::observe::own::condition::When;
 use crate::observe::own::limit::{Limit, Side};
 use crate::observe::own::measure::Target;
 use crate::observe::own::readings::{Excursion, Reading};
 use crate::observe::own::stretch::Stretch;
+use crate::observe::own::tracked::{InvariantFailure, Tracked};
 use crate::observe::own::view::{View, affected_node, changed_pod};
 use crate::observe::trace::Trace;
 use crate::scenario::loading::load::Scenario;
@@ -116,20 +118,25 @@ impl Judge<'_> {
                 violations: Vec::new(),
                 steps: Vec::new(),
             };
-            all.insert(shown.gauge, series);
+            all.insert(shown.gauge, (shown.member, series));
         }
         for reading in &self.monitors.limits.readings {
-            if let Some(series) = all.get_mut(&reading.gauge) {
+            if let Some((member, series)) = all.get_mut(&reading.gauge)
+                && (reading.member.is_none() || reading.member == *member)
+            {
                 series.steps.push((reading.at().secs_f64(), (reading.value, self.allowed(reading))));
             }
         }
         for excursion in &excursions {
-            if let Some((series, at)) = all.get_mut(&excursion.first().gauge).zip(self.violated_at(excursion)) {
+            if let Some((member, series)) = all.get_mut(&excursion.first().gauge)
+                && excursion.first().member == *member
+                && let Some(at) = self.violated_at(excursion)
+            {
                 let start = if series.is_at_end { excursion.stretch.start } else { at };
                 series.violations.push((start.secs_f64(), excursion.stretch.end.secs_f64()));
             }
         }
-        all.into_values().collect_vec()
+        all.into_values().map(|(_, series)| series).collect_vec()
     }
 
     fn limit(&self, reading: &Reading) -> &Limit {
@@ -219,11 +226,12 @@ impl Judge<'_> {
     fn extreme(&self, reading: &Reading) -> Extreme {
         let set = self.monitors.limits.set();
         let subject = set.gauges[reading.gauge].subject;
+        let target = (subject.target != Target::Cluster).then(|| set.directory.label(subject.target).to_owned());
         Extreme {
             rank: self.rank(reading),
             value: reading.value,
             limit: self.allowed(reading),
-            object: (subject.target != Target::Cluster).then(|| set.directory.label(subject.target).to_owned()),
+            object: reading.member.map(|member| member.name(self.view)).or(target),
             zone: subject.zone.map(|zone| set.directory.zone_name(zone).to_owned()),
         }
     }
@@ -238,6 +246,11 @@ impl Judge<'_> {
                 all.push(found);
                 continue;
             };
+            // Of several nodes or pods, the finding names the one with the longest stretch.
+            if found.worst.member.is_some() && found.longest > known.longest {
+                *known = found;
+                continue;
+            }
             known.longest = known.longest.max(found.longest);
             if self.excess(found.worst) > self.excess(known.worst) {
                 known.worst = found.worst;
@@ -264,6 +277,7 @@ impl Judge<'_> {
         let target = set.gauges[worst.gauge].subject.target;
         let claim = Claim { name: limit.name.clone(), target, label: set.directory.label(target).to_owned() };
         let culprit = if limit.allows_recovery() { first.culprit(at) } else { first.first() };
+        let is_count = limit.measure.counts_available_pods() && limit.lapse.is_none();
         Breach {
             is_accepted: self.is_accepted(&claim),
             claim,
@@ -274,7 +288,8 @@ impl Judge<'_> {
             cause: culprit.cause,
             node: self.origin(culprit.cause),
             problem: self.describe(violation),
-            delay: None,
+            counted: target.workload().filter(|_| is_count).into_iter().collect_vec(),
+            circumstances: None,
         }
     }
 
@@ -284,6 +299,9 @@ impl Judge<'_> {
         let Violation { first, at, worst, .. } = *violation;
         let limit = self.limit(worst);
         let reading = if limit.allows_recovery() { first.reading_at(at) } else { first.first() };
+        if let Some(text) = self.describe_lapse(first) {
+            return text;
+        }
         let value = set.directory.phrase(limit.measure, set.gauges[reading.gauge].subject, reading.value);
         let host = reading.host.map(|node| format!(" ({})", self.label(node))).unwrap_or_default();
         let name = &limit.name;
@@ -310,6 +328,19 @@ impl Judge<'_> {
         format!("{value}{host} {time}{peak}; {name} {verb} {allowed}")
     }
 
+    /// Such as `node workers-1 cordoned for 40 min from 13:56; short-cordons allows 12 min`. `None` unless the limit
+    /// applies to each node or pod.
+    fn describe_lapse(&self, excursion: &Excursion<'_>) -> Option<String> {
+        let limit = self.limit(excursion.first());
+        let lapse = limit.lapse?;
+        let object = format!("{} {}", lapse.kind.noun(), excursion.first().member?.name(self.view));
+        let rule = match limit.grace {
+            Some(grace) => format!("allows {}", format_duration(grace.as_secs_f64())),
+            None => "forbids that".to_owned(),
+        };
+        Some(format!("{object} {} {}; {} {rule}", lapse.status.phrase(), excursion.stretch.describe(), limit.name))
+    }
+
     /// The name of the node that an event changed, or on which it took a pod away.
     fn origin(&self, cause: Option<ObservedEvent>) -> Option<String> {
         let fact = cause?.fact;
@@ -331,7 +362,10 @@ impl Judge<'_> {
 
     fn add_condition(&self, tracked: &Tracked, stated: &mut Stated) {
         let name = tracked.invariant.name();
-        let stretches = tracked.stretches(self.end).collect_vec();
+        let offense = tracked.offenders.worst(self.end);
+        let stretches = tracked.stretches(self.end).chain(offense.map(|it| it.stretch(self.end))).collect_vec();
+        let evidence = tracked.evidence(self.end);
+        let cause = evidence.and_then(|evidence| evidence.cause);
         let mut at = tracked.settled.map(|settled| settled.at);
         let standing = match (tracked.invariant.when, tracked.failure(self.end)) {
             (When::InSomeRun, _) if at.is_none() && self.scenario.own.defers(name) => Standing::Untested,
@@ -348,10 +382,11 @@ impl Judge<'_> {
                     worst: None,
                     longest: stretches.iter().map(|stretch| stretch.length()).max(),
                     at_s: violation.first.at.secs_f64(),
-                    cause: tracked.cause,
-                    node: self.origin(tracked.cause),
+                    cause,
+                    node: self.origin(cause),
                     problem: violation.message,
-                    delay: None,
+                    counted: evidence.map(|evidence| evidence.counted.clone()).unwrap_or_default(),
+                    circumstances: None,
                 });
                 Standing::Violated
             }
@@ -359,6 +394,13 @@ impl Judge<'_> {
         let mut margin = Margin { standing, at_ns: at.map(Time::nanos), seed: self.seed, ..Margin::default() };
         let reads = tracked.fallible.iter().copied().collect_vec();
         margin.blind_spot = self.monitors.blind_spot(&reads, tracked.invariant.when == When::AtEnd, self.view);
+        if tracked.reads_losses && self.view.spec.groups.is_empty() {
+            margin.blind_spot = Some(BlindSpot::Requests);
+        }
+        if let Some(offense) = offense {
+            margin.offender = Some(offense.name.clone());
+            margin.longest = Some(Longest { nanos: offense.stretch(self.end).length().as_nanos(), peak: None });
+        }
         if let Some(grace) = tracked.invariant.grace() {
             judge_stretches(&mut margin, &stretches, grace, None);
         }

@@ -147,11 +147,11 @@ fn idle_upgrade_reason(scenario: &Scenario, run: &Simulation) -> Reason {
     let plane = &scenario.spec.control_plane;
     let has_workers = scenario.spec.pools.iter().any(|pool| pool.upgrade && pool.count > 0);
     let advice = if plane.from == plane.to && scenario.plan.strategy.plan.is_some() {
-        "choose a newer version with --to, or set `select = \"all\"` on the plan's stages"
+        "choose a newer target version, or set `select = \"all\"` on the plan's stages"
     } else if plane.from == plane.to && has_workers {
-        "choose a newer version with --to, or test reboots at this version with --strategy kured"
+        "choose a newer target version, or test reboots at this version with the strategy kured"
     } else if plane.from == plane.to {
-        "choose a newer version with --to, or include a node pool with `upgrade = true`"
+        "choose a newer target version, or include a node pool with `upgrade = true`"
     } else {
         "include a node pool with `upgrade = true`, or let the strategy upgrade the control plane"
     };

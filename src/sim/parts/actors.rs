@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::rollback_log::{RollbackLog, Signals};
-use crate::base::{Collect, DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time, VecSet};
 use crate::observe::figures::RunStatistics;
 use crate::scenario::commands::loaded::LoadedRunbook;
 use crate::scenario::loading::load::Scenario;
@@ -24,8 +24,8 @@ use crate::strategy::machinery::Window;
 use crate::strategy::manual::rollout_restart::RolloutRestart;
 use crate::strategy::runbook::run::RunbookRun;
 use crate::world::cluster::World;
-use crate::world::ids::{ActorId, ClientId, PoolId};
-use crate::world::messages::command::CommandResponse;
+use crate::world::ids::{ActorId, ClientId, NodeId, PoolId};
+use crate::world::messages::command::{Command, CommandResponse};
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::effects::ApiResult;
 use crate::world::messages::event::Event;
@@ -73,6 +73,8 @@ pub(in crate::sim) struct ToolAndControllerRunners {
     command_buffer: Orders,
     /// Whether the upgrade counts as failed if the upgrade tool finishes with nodes still below the target version.
     must_reach_target_version: bool,
+    /// The nodes that a custom tool has cordoned, and not uncordoned. `None` for a built-in tool.
+    cordoned: Option<VecSet<NodeId>>,
     /// The actor that rebalances node groups across zones. It joins `runners` only once rebalancing removes a node,
     /// which most runs never do.
     zone_rebalancer: Option<ZoneRebalancer>,
@@ -92,6 +94,7 @@ impl ToolAndControllerRunners {
     pub(in crate::sim) fn new(scenario: &Scenario, world: &mut World) -> ToolAndControllerRunners {
         let mut actors = Self {
             must_reach_target_version: end_state::must_reach_target(scenario),
+            cordoned: scenario.own.has_strategy(scenario.plan.strategy.entry).then(VecSet::new),
             zone_rebalancer: Some(scenario.plan.rebalancing.clone()),
             rollback: scenario.effective_rollback().map(|_| RollbackLog::default()),
             waits: Some(Waits::default()),
@@ -390,6 +393,9 @@ impl ToolAndControllerRunners {
         }
         let end_of_facts = facts.len();
         runner.pending_commands += orders.commands.len() as u32;
+        if let Some(cordoned) = self.cordoned.as_mut().filter(|_| actor_index == 0) {
+            update_cordons(cordoned, orders);
+        }
         for (order, command) in orders.commands.drain(..) {
             let number = runner.commands_before_restart + order;
             runner.commands_issued = number + 1;
@@ -404,6 +410,8 @@ impl ToolAndControllerRunners {
                 Ok(()) if is_checked => end_state::check_all_nodes_upgraded(world, retired),
                 unchecked => unchecked,
             };
+            let cordoned = self.cordoned.as_ref().filter(|_| actor_index == 0);
+            let ended = ended.and_then(|()| cordoned.map_or(Ok(()), |it| end_state::check_uncordoned(it, world)));
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
             if actor_index == 0 && ended.is_err() {
                 self.failure = Some(find_causes(&self.setbacks, world));
@@ -413,6 +421,16 @@ impl ToolAndControllerRunners {
         self.reset_wakeup_timer(actor_index, world);
         if let Some((log, signals)) = self.rollback.as_mut().zip(signals) {
             log.update(signals, world);
+        }
+    }
+}
+
+fn update_cordons(cordoned: &mut VecSet<NodeId>, orders: &Orders) {
+    for (_, command) in &orders.commands {
+        if let Command::Cordon(node) = command {
+            cordoned.insert(*node);
+        } else if let Command::Uncordon(node) = command {
+            cordoned.remove(node);
         }
     }
 }

@@ -47,6 +47,8 @@ pub(in crate::sim) struct FaultInjector {
     last_repaired_at: Option<Time>,
     /// The pod that the latest fault with such a target has hit.
     pub(in crate::sim) hit_pod: Option<PodId>,
+    /// A fault kind that had no action for its target.
+    pub(in crate::sim) misaimed: Option<&'static str>,
     /// The end of the upgrade's tail. No fault recurs after it, so that a run can wait for all its faults to end.
     pub(in crate::sim) closes_at: Time,
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
@@ -114,6 +116,7 @@ impl FaultInjector {
             endless_flaps: Vec::new(),
             last_repaired_at: None,
             hit_pod: None,
+            misaimed: None,
             closes_at: Time::NEVER,
             scripted_changes: Vec::new(),
             fixed_times: None,
@@ -359,6 +362,7 @@ impl FaultInjector {
         let spec = &self.specs[fault.index()];
         let target = resolve_fault_target(spec.target, spec.kind.aim, world);
         let Some((disturbance, repair)) = target.and_then(|target| spec.actions(target)) else {
+            self.misaimed = self.misaimed.or(target.map(|_| spec.kind.entry.name));
             self.finish_fault(fault.index(), world);
             return None;
         };

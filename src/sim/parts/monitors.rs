@@ -4,10 +4,12 @@ use crate::base::{Time, VecSet, Version};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::RunStatistics;
 use crate::observe::own::blind_spots::BlindSpot;
-use crate::observe::own::condition::{InvariantMonitor, When};
+use crate::observe::own::condition::When;
 use crate::observe::own::measure::{Measure, Subject};
+use crate::observe::own::members::Ages;
 use crate::observe::own::readings::LimitMonitor;
 use crate::observe::own::state::{ClusterState, ControlPlaneState};
+use crate::observe::own::tracked::{InvariantMonitor, Occasion};
 use crate::observe::own::view::View;
 use crate::scenario::loading::load::Scenario;
 use crate::world::cluster::World;
@@ -19,6 +21,8 @@ use crate::world::messages::fact::Fact;
 pub(in crate::sim) struct Monitors {
     pub(in crate::sim) limits: LimitMonitor,
     pub(in crate::sim) conditions: InvariantMonitor,
+    /// Empty without conditions.
+    ages: Ages,
     /// Whether an invariant is about the end of the run.
     pub(in crate::sim) awaits_end: bool,
     /// Whether one limits the Ready nodes at that time.
@@ -61,6 +65,7 @@ impl Monitors {
         let mut monitors = Monitors {
             limits: LimitMonitor::new(scenario.limit_set(), view(world, statistics), trace),
             conditions: InvariantMonitor::new(conditions),
+            ages: if conditions.is_empty() { Ages::default() } else { Ages::new(view(world, statistics)) },
             awaits_end: limits.iter().any(|limit| limit.is_at_end)
                 || conditions.iter().any(|condition| condition.when == When::AtEnd),
             awaits_nodes: limits.iter().any(|limit| limit.is_at_end && limit.measure == Measure::ReadyNodes),
@@ -70,8 +75,17 @@ impl Monitors {
             api_versions: Vec::new(),
             unmarked: VecSet::new(),
         };
-        monitors.evaluate(None, false, world, view(world, statistics));
+        monitors.evaluate(world.now(), Occasion::Change(None), world, view(world, statistics));
         monitors
+    }
+
+    /// Evaluates the conditions that read the clock, at the times before `limit`. Nothing may have changed since the
+    /// last evaluation.
+    #[inline(never)]
+    pub(in crate::sim) fn pass_time(&mut self, limit: Time, world: &World, statistics: &RunStatistics) {
+        while let Some(time) = self.conditions.next_tick(limit) {
+            self.evaluate(time, Occasion::Tick, world, view(world, statistics));
+        }
     }
 
     /// Must precede the trace events of each simulation event. A listener that closes, or a link that flaps, has none,
@@ -85,7 +99,7 @@ impl Monitors {
         let untraced = ObservedEvent { at: world.now(), event, fact };
         self.limits.observe(&untraced, &self.disturbed, view);
         if self.conditions.watch().reads_serving {
-            self.evaluate(Some(untraced), false, world, view);
+            self.evaluate(world.now(), Occasion::Change(Some(untraced)), world, view);
         }
     }
 
@@ -100,7 +114,8 @@ impl Monitors {
         let view = View { pending, ..view(world, statistics) };
         self.limits.observe(event, &self.disturbed, View { karpenter_pools: &self.karpenter_pools, ..view });
         if !self.conditions.is_empty() {
-            self.evaluate(Some(*event), false, world, view);
+            self.ages.observe(event, View { karpenter_pools: &self.karpenter_pools, ..view });
+            self.evaluate(world.now(), Occasion::Change(Some(*event)), world, view);
         }
         let is_relevant =
             matches!(event.fact, Fact::MachineOff { .. } | Fact::ApiServes { .. } | Fact::QuorumIs { .. });
@@ -121,31 +136,44 @@ impl Monitors {
     }
 
     pub(in crate::sim) fn observe_end(&mut self, world: &World, statistics: &RunStatistics) {
-        self.evaluate(None, true, world, view(world, statistics));
+        self.evaluate(world.now(), Occasion::End, world, view(world, statistics));
     }
 
-    fn evaluate(&mut self, cause: Option<ObservedEvent>, is_end: bool, world: &World, view: View<'_>) {
+    fn evaluate(&mut self, time: Time, occasion: Occasion, world: &World, view: View<'_>) {
         let servers = world.api().installations().filter(|&(node, _, is_up)| is_up || view.instances[node].running);
         self.api_versions.clear();
         self.api_versions.extend(servers.map(|(_, version, _)| version));
-        let plane = ControlPlaneState {
-            etcd_leader: world.etcd().leader().and_then(|(member, _)| world.etcd_host(member)),
-            api_versions: &self.api_versions,
-        };
         let view = View { karpenter_pools: &self.karpenter_pools, ..view };
-        let state = ClusterState::of_run(world.now(), view, &self.limits.set().directory, plane);
-        self.conditions.evaluate(&state, cause.map_or(u64::MAX, |cause| cause.event), cause, is_end);
+        let plane = control_plane(world, &self.api_versions);
+        let state = ClusterState::of_run(time, view, &self.limits.set().directory, plane, &self.ages);
+        self.conditions.evaluate(&state, occasion);
     }
 
-    /// When the last invariant with a duration that is not met now runs out of time.
-    pub(in crate::sim) fn deadline(&self, scenario: &Scenario) -> Option<Time> {
-        self.limits.deadline(scenario.criteria.injected_faults).max(self.conditions.deadline())
+    /// Until when the run must go on to judge what lasts now: the time at which the last invariant with a duration
+    /// runs out of it, or the time limit if a condition would become false with age.
+    pub(in crate::sim) fn deadline(
+        &self,
+        scenario: &Scenario,
+        world: &World,
+        statistics: &RunStatistics,
+    ) -> Option<Time> {
+        let horizon = Time::ZERO + scenario.spec.horizon;
+        let view = View { karpenter_pools: &self.karpenter_pools, ..view(world, statistics) };
+        let plane = control_plane(world, &self.api_versions);
+        let later = ClusterState::of_run(horizon, view, &self.limits.set().directory, plane, &self.ages);
+        let aging = self.conditions.would_fail(&later).then_some(horizon);
+        self.limits.deadline(scenario.criteria.injected_faults).max(self.conditions.deadline()).max(aging)
     }
 
     /// Why a condition could not be evaluated.
     pub(in crate::sim) fn error(&self) -> Option<&str> {
         self.conditions.error.as_deref()
     }
+}
+
+fn control_plane<'a>(world: &World, api_versions: &'a [Version]) -> ControlPlaneState<'a> {
+    let etcd_leader = world.etcd().leader().and_then(|(member, _)| world.etcd_host(member));
+    ControlPlaneState { etcd_leader, api_versions }
 }
 
 /// A leader election does not count, because it is over long before a node would be marked.

@@ -160,6 +160,8 @@ fn trace_display_names(world: &World) -> DisplayNames {
     DisplayNames {
         nodes,
         master_of: instances.iter().map(|instance| instance.master).collect(),
+        zones: instances.iter().map(|instance| instance.zone).collect(),
+        pools: spec.pools.iter().map(|pool| pool.name.clone()).collect(),
         app_of: store.pods().ids().map(|pod| store.pods().app(pod)).collect(),
         pods,
         apps: spec.apps.iter().map(|app| app.name.clone()).collect(),

@@ -1,6 +1,6 @@
 //! The state in which an upgrade leaves the cluster, and the capacity and maintenance windows that it used.
 
-use crate::base::{Collect, Id, Span, Time, VecMap, Version};
+use crate::base::{Collect, Id, Span, Time, VecMap, VecSet, Version};
 use crate::observe::figures::{RunStatistics, StepSpan};
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::outcome::NodeCount;
@@ -158,6 +158,22 @@ pub(in crate::sim) fn check_all_nodes_upgraded(world: &World, retired: &[PoolId]
     let example = if total == 1 { format!("namely {label}") } else { format!("such as {label}") };
     let parts = parts.join(", ");
     Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({parts}), {example}{remedy}"))
+}
+
+/// Checks that none of the nodes which a tool has `cordoned` is still in the cluster, and unschedulable.
+///
+/// # Errors
+/// A message that names the first of them.
+pub(in crate::sim) fn check_uncordoned(cordoned: &VecSet<NodeId>, world: &World) -> Result<(), String> {
+    let instances = world.cloud().instances();
+    let is_left = |node: &&NodeId| {
+        let object = world.store().nodes().now(**node);
+        instances[**node].running && object.exists && object.unschedulable
+    };
+    match cordoned.iter().find(is_left) {
+        Some(node) => Err(format!("the tool finished, but left node {} cordoned", instances[*node].label)),
+        None => Ok(()),
+    }
 }
 
 /// Counts the running nodes by node group and version. Users have no nodes for a managed control plane or for a pool

@@ -337,7 +337,12 @@ impl Finding {
 
     /// The options that replay the finding's run. `None` if there is only one run.
     pub(crate) fn replay_options(&self) -> Option<String> {
-        self.replay.as_ref().filter(|_| self.runs > 1 && !self.is_preflight()).map(Replay::options)
+        self.distinct_replay().map(Replay::options)
+    }
+
+    /// The finding's run, unless there is only one.
+    pub(crate) fn distinct_replay(&self) -> Option<&Replay> {
+        self.replay.as_ref().filter(|_| self.runs > 1 && !self.is_preflight())
     }
 
     /// A sentence that names the other affected workloads. `None` if there are none.

@@ -15,6 +15,7 @@ use crate::observe::own::lookups::Watch;
 use crate::observe::own::measure::{Measure, Target};
 use crate::scenario::defaults::stress::Stress;
 use crate::scenario::loading::load::Scenario;
+use crate::world::ids::AppId;
 
 /// The result of an entry of `[invariant]`, or of a program's [`Invariant`](crate::Invariant), over all runs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -28,21 +29,22 @@ pub struct InvariantResult {
     /// Whether the runs covered the whole upgrade. False if a blocked drain, a gap or an unfinished search could hide
     /// a worse value, or if a measure could not see what it counts.
     pub complete: bool,
-    /// The name of the measure. Null for a program's condition, like the four fields that follow.
+    /// The name of the measure. Null for a program's condition, like `worst`, `limit` and `zone`.
     pub measure: Option<&'static str>,
     /// The highest value of any run for a `max`, or the lowest for a `min`. A value that violates its limit comes first.
     pub worst: Option<u64>,
     /// The limit that applied to the worst value, as a count.
     pub limit: Option<u64>,
-    /// The workload or node pool that had the worst value, or with `for` the longest stretch. Null for the whole cluster.
+    /// The workload or node pool that had the worst value, or with `for` the longest stretch. For an invariant about
+    /// each node or pod, the one with the longest stretch. Null for the whole cluster.
     pub object: Option<String>,
     /// The zone that had it, if the limit applies in each.
     pub zone: Option<String>,
     /// When the worst value or the violation occurred, in seconds since the start of the run. If an invariant with a
     /// duration holds, when its longest stretch began.
     pub at_s: Option<f64>,
-    /// With `for` or `recovers_within`, the longest stretch of any run in which the invariant was not met, in seconds.
-    /// One that outlasts its run counts until the run's end. Null for other invariants.
+    /// With `for`, `recovers_within` or a violated `for_each_node` or `for_each_pod`, the longest stretch of any run in
+    /// which the invariant was not met, in seconds. One that outlasts its run counts until the run's end. Otherwise null.
     #[serde(default)]
     pub longest_s: Option<f64>,
     /// The command that repeats the run of `at_s`. Null for `advise` and `compare`.
@@ -91,6 +93,9 @@ pub(crate) struct Margin {
     pub(crate) is_cut_short: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) blind_spot: Option<BlindSpot>,
+    /// The node or pod for which a program's condition was false the longest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) offender: Option<String>,
 }
 
 /// The longest stretch in which an invariant was not met.
@@ -147,11 +152,18 @@ impl Margin {
         let length = self.longest_s().map(format_duration);
         let Some(limit) = limit else { return length.map(|length| format!("false for {length}")) };
         if let Some((peak, grace)) = self.peak().zip(limit.grace) {
-            let bound = peak.describe(limit.measure, peak.limit?);
-            let grace = format_duration(grace.as_secs_f64());
-            return Some(format!("{} with {} {bound} ({grace} allowed)", length?, limit.side.beyond()));
+            let state = match limit.lapse {
+                Some(lapse) => format!("{} {}", peak.object.as_ref()?, lapse.status.phrase()),
+                None => format!("{} {}", limit.side.beyond(), peak.describe(limit.measure, peak.limit?)),
+            };
+            return Some(format!("{} with {state} ({} allowed)", length?, format_duration(grace.as_secs_f64())));
         }
         let extreme = self.extreme.as_ref()?;
+        if let Some(lapse) = limit.lapse {
+            let lapsed = extreme.object.as_ref().filter(|_| extreme.value == lapse.value(true));
+            let subject = lapsed.cloned().unwrap_or_else(|| format!("no {}", lapse.kind.noun()));
+            return Some(format!("{subject} {}", lapse.status.phrase()));
+        }
         let bound = extreme.limit.map(|bound| format!(" ({} {bound})", limit.side.key())).unwrap_or_default();
         Some(extreme.describe(limit.measure, extreme.value) + &bound)
     }
@@ -242,7 +254,7 @@ impl Margins {
                 measure: limit.map(|limit| limit.measure.name()),
                 worst: extreme.map(|extreme| extreme.value.into()),
                 limit: extreme.and_then(|extreme| extreme.limit).map(u64::from),
-                object: place.and_then(|place| place.object.clone()),
+                object: place.and_then(|place| place.object.clone()).or(margin.offender.clone()),
                 zone: place.and_then(|place| place.zone.clone()),
                 at_s: margin.at_ns.map(|at| Span::nanos(at).as_secs_f64()),
                 longest_s: margin.longest_s(),
@@ -298,8 +310,11 @@ pub(crate) struct Breach {
     pub(crate) node: Option<String>,
     /// The values and the time, without the object.
     pub(crate) problem: String,
-    /// Sentences on why it lasted. Only the breach of a finding has them, because they need a trace.
-    pub(crate) delay: Option<String>,
+    /// The workloads whose Ready or serving pods the invariant counts.
+    pub(crate) counted: Vec<AppId>,
+    /// Sentences on the pods that were missing, on why it lasted, and on the fault that it followed. Only the breach
+    /// of a finding has them, because they need a trace.
+    pub(crate) circumstances: Option<String>,
     pub(crate) is_accepted: bool,
 }
 

@@ -31,6 +31,13 @@ impl Replay {
         let sets = self.overrides.iter().map(|set| format!(" --set {}", shell_quote(set)));
         format!("--seed {}{}", self.seed, sets.collect::<String>())
     }
+
+    /// The calls on a `Scenario` that repeat the run.
+    pub(crate) fn calls(&self) -> String {
+        let sets = self.overrides.iter().map(|set| format!(".set({set:?})")).collect::<String>();
+        let changes = if sets.is_empty() { sets } else { format!(".to_builder(){sets}.build()?") };
+        format!("scenario{changes}.run({})", self.seed)
+    }
 }
 
 impl fmt::Display for Replay {

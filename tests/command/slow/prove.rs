@@ -393,7 +393,7 @@ fn too_few_seeds_give_undecided_with_a_hint() {
     let proof = run_proof(&control_plane_only_scenario(3, ""), &ask);
     assert_eq!(proof.verdict, Verdict::Undecided);
     assert!(proof.undecided[0].contains("5 runs with no fault"), "{:?}", proof.undecided);
-    assert!(proof.undecided[0].contains("raise --seeds"), "{:?}", proof.undecided);
+    assert!(proof.undecided[0].contains("number of seeds"), "{:?}", proof.undecided);
 }
 
 #[test]

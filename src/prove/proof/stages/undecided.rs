@@ -33,7 +33,7 @@ impl ProofSearch<'_, '_> {
             reasons.push(match (stage.tally.undecided, stage.decision, stage.rate) {
                 (0, None, Some([_, highest_rate])) if ran_all_seeds => format!(
                     "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
-                     raise --seeds or --bound",
+                     raise the number of seeds or the bound",
                     stage.tally.runs, self.options.bound, highest_rate
                 ),
                 (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
