@@ -10,6 +10,8 @@ use super::objects::{ObjectKey, Objects};
 use super::syntax::{Runbook, RunbookStep};
 use super::tools::etcdctl::EtcdctlCommand;
 use super::tools::kubectl::KubectlCommand;
+use super::tools::node_file_commands::NodeFileCommand;
+use super::tools::node_files::edit::Edit;
 use super::tools::{NodeAction, RunbookCommandKind};
 use crate::world::messages::command::Command;
 use crate::world::spec::node_edits::NodeEdit;
@@ -75,21 +77,24 @@ impl Prepared {
 /// What a command does with the etcd snapshot at a path.
 pub(crate) enum Backup<'a> {
     Save(&'a str),
-    Restore(&'a str),
-    /// Restores it into a directory that etcd does not read yet.
-    Unpack(&'a str),
-    UseUnpacked,
+    Restore {
+        path: &'a str,
+        data_dir: Option<&'a str>,
+    },
+    /// It may make etcd read a restored directory.
+    EditManifest(&'a Edit),
 }
 
 impl RunbookCommandKind {
     pub(crate) fn backup(&self) -> Option<Backup<'_>> {
-        let Self::OnNode(NodeAction::Etcdctl(command)) = self else { return None };
-        match command {
+        if let Self::OnNode(NodeAction::File(NodeFileCommand::EditManifest { edit, .. })) = self {
+            return Some(Backup::EditManifest(edit));
+        }
+        let Self::OnNode(NodeAction::Etcdctl(tool)) = self else { return None };
+        match &tool.command {
             EtcdctlCommand::Save(path) => Some(Backup::Save(path)),
-            EtcdctlCommand::Restore { path, .. } => Some(Backup::Restore(path)),
-            EtcdctlCommand::Unpack(path) => Some(Backup::Unpack(path)),
-            EtcdctlCommand::UseUnpacked => Some(Backup::UseUnpacked),
-            EtcdctlCommand::Status(_)
+            EtcdctlCommand::Restore { path, data_dir } => Some(Backup::Restore { path, data_dir: data_dir.as_deref() }),
+            EtcdctlCommand::Status { .. }
             | EtcdctlCommand::MemberList
             | EtcdctlCommand::Health { .. }
             | EtcdctlCommand::EndpointStatus { .. } => None,

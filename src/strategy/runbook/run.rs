@@ -30,9 +30,6 @@ use crate::world::messages::command::CommandResponse;
 use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::reported::ReportedState;
 
-/// Ends the error of a runbook whose restore went into another directory.
-const UNUSED_RESTORE_NOTE: &str = "; etcd reads /var/lib/etcd, so the restore had no effect";
-
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
 #[expect(unnameable_types, reason = "only hidden methods of `Actor` return it")]
@@ -323,8 +320,8 @@ impl RunbookRun {
     /// Records why the runbook failed. Returns the error message: the failed command, followed by `description`.
     fn record_failure(&mut self, failure: RunbookFailure, description: &str) -> String {
         let mut error = format!("{} {description}", self.describe_command(&self.log[failure.command_index]));
-        if !self.state.unpacked_snapshots.is_empty() {
-            error += UNUSED_RESTORE_NOTE;
+        if let Some(data) = self.state.etcd_data.values().find(|data| !data.unused.is_empty()) {
+            error += &format!("; {}, so the restore had no effect", data.paths.describe());
         }
         self.failure = Some(failure);
         error

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use super::cluster::NodeNameIndex;
 use super::context::CommandError;
 use super::objects::Objects;
+use super::tools::etcd_data::EtcdData;
+use super::tools::node_files::package_source::{Manager, PackageSource};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -35,10 +37,8 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
     pub(super) moved_manifests: Vec<MovedManifest>,
-    /// The nodes whose etcd data was moved aside and not restored yet, each with the log index of the `mv`.
-    pub(super) moved_etcd_data: BTreeMap<NodeId, usize>,
-    /// For each node with a restore that etcd does not use yet, the command's log index and the snapshot's path.
-    pub(super) unpacked_snapshots: BTreeMap<NodeId, (usize, String)>,
+    pub(super) etcd_data: BTreeMap<NodeId, EtcdData>,
+    pub(super) package_sources: BTreeMap<(NodeId, Manager), PackageSource>,
     /// The number of background jobs that have not ended.
     pub(super) running_jobs: usize,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
@@ -57,6 +57,10 @@ impl RunbookCommandSideEffects {
     /// The number of changes that a command may have made although it failed.
     pub(super) const fn changes(&self) -> usize {
         self.effects + self.node_edits
+    }
+
+    pub(super) fn etcd_data(&self, node: NodeId) -> EtcdData {
+        self.etcd_data.get(&node).cloned().unwrap_or_default()
     }
 
     /// Delays the next command until kubectl has exited.
@@ -93,6 +97,8 @@ pub(super) struct MovedManifest {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NodePackages {
     pub(super) versions: [Version; 3],
+    /// What they all had before the runbook.
+    pub(super) first_version: Version,
     /// Whether the runbook has run `apt-mark hold` on each package. Holds from before the runbook are not known.
     pub(super) is_held: [bool; 3],
 }
@@ -100,6 +106,7 @@ pub(super) struct NodePackages {
 #[derive(Clone, Debug)]
 pub(super) struct SavedEtcdSnapshot {
     pub(super) node: NodeId,
+    /// Absolute.
     pub(super) path: String,
     pub(super) revision: u64,
     pub(super) at: Time,

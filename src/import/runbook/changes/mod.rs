@@ -3,6 +3,7 @@
 //! Each command goes to an API server in memory. The objects are then imported again, and the difference from the
 //! previous import is added to the scenario. So an override of a value that no command changes stays in force.
 
+mod backups;
 mod deployments;
 mod draft;
 mod images;

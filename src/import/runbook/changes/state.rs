@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
+use super::backups::Backups;
 use super::draft::{Delta, Draft, Effect};
 use super::json::{PDB, Storage, containers, delays_eviction, pod_spec};
 use super::needs;
@@ -21,7 +22,7 @@ use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
 use crate::strategy::runbook::RUNBOOK_FILE_SETTING_KEY;
 use crate::strategy::runbook::objects::{ObjectKey, Objects};
-use crate::strategy::runbook::prepared::{Backup, PreparedStep, Reply};
+use crate::strategy::runbook::prepared::{PreparedStep, Reply};
 use crate::strategy::runbook::syntax::RunbookStep;
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::kubectl::edit::Action;
@@ -36,10 +37,7 @@ pub(super) struct State {
     initial: Arc<Objects>,
     pub(super) server: ApiServer,
     pub(super) workspace: Workspace,
-    /// The objects in each etcd snapshot, by its path.
-    backups: Vec<(String, ApiServer)>,
-    /// The objects of a restore that etcd does not use yet.
-    unpacked: Option<ApiServer>,
+    backups: Backups,
     marks: RunbookMarks,
     /// The import of the current objects, once one was needed.
     import: Option<Arc<Snapshot>>,
@@ -76,8 +74,7 @@ impl State {
             initial: Arc::new(server.objects().clone()),
             server,
             workspace,
-            backups: Vec::new(),
-            unpacked: None,
+            backups: Backups::default(),
             marks: RunbookMarks { may_taint: true, ..RunbookMarks::default() },
             import: None,
             draft: Draft::new(cluster),
@@ -142,13 +139,6 @@ impl State {
         effect.gaps
     }
 
-    fn backup_at(&self, path: &str) -> Option<ApiServer> {
-        // A snapshot in etcd's data directory moves with it.
-        let moved = self.backups.iter().rfind(|(known, _)| known.rsplit('/').next() == path.rsplit('/').next());
-        let (_, saved) = self.backups.iter().rfind(|(known, _)| known == path).or(moved)?;
-        Some(saved.clone())
-    }
-
     fn execute(&mut self, step: &RunbookStep) -> Result<Reply, UsageError> {
         if step.needs_preparing() {
             return self.workspace.run(step, &mut self.server);
@@ -169,20 +159,7 @@ impl State {
             let labels = &mut self.marks.labels;
             *labels = labels.iter().chain(edit.labels.keys()).cloned().collect_set().into_iter().collect_vec();
         }
-        let restored = match step.action.backup() {
-            Some(Backup::Save(path)) => {
-                self.backups.push((path.to_owned(), self.server.clone()));
-                None
-            }
-            Some(Backup::Unpack(path)) => {
-                self.unpacked = self.backup_at(path);
-                None
-            }
-            Some(Backup::Restore(path)) => self.backup_at(path),
-            Some(Backup::UseUnpacked) => self.unpacked.take(),
-            None => None,
-        };
-        if let Some(server) = restored {
+        if let Some(server) = self.backups.restored_by(step, &self.server) {
             self.server = server;
         }
         Ok(Reply::default())

@@ -7,6 +7,7 @@ use crate::strategy::checks::scheduling_snapshot::SchedulingSnapshot;
 use crate::strategy::machinery::parts::NON_ETCD_STATIC_PODS;
 use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::CommandError;
+use crate::strategy::runbook::tools::etcd_data::HOW_TO_SWITCH;
 use crate::strategy::runbook::tools::kops;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
@@ -45,13 +46,17 @@ impl RunbookRun {
             let what = format!("moved the manifest of {}, and the runbook never moves it back", moved.process.name());
             return Some(failure(moved.command, &what, "move it back into /etc/kubernetes/manifests"));
         }
-        if let Some((command, _)) = self.state.unpacked_snapshots.values().next() {
-            let what = "restored into a new directory";
-            return Some(failure(*command, what, "point /etc/kubernetes/manifests/etcd.yaml at that directory"));
+        let members = || self.state.etcd_data.values();
+        if let Some(restore) = members().find_map(|data| data.unused.last()) {
+            return Some(failure(restore.command, &format!("restored into {}", restore.directory), HOW_TO_SWITCH));
         }
-        let command = self.state.moved_etcd_data.values().next()?;
-        let what = "moved etcd's data aside, and the runbook never restores it";
-        Some(failure(*command, what, "run `etcdutl snapshot restore` after it"))
+        if let Some((command, paths)) = members().find_map(|data| Some((data.misdirected_by?, &data.paths))) {
+            let what = format!("leaves the member without its data: {}", paths.describe());
+            return Some(failure(command, &what, "take the edit back, or restore a snapshot into that directory"));
+        }
+        let command = members().find_map(|data| data.removed_by)?;
+        let what = "took etcd's data away, and the runbook never restores it";
+        Some(failure(command, what, "run `etcdutl snapshot restore` after it"))
     }
 
     fn vacated_node(&self, cluster: &ReportedState<'_>) -> Option<RunbookFailure> {

@@ -355,7 +355,7 @@ impl Expander<'_> {
         if shell.is_watching && words.iter().any(|word| word == "get") {
             words.push("-w".to_owned());
         }
-        if program == "cd" && shell.host.is_none() {
+        if program == "cd" {
             shell.change_directory(arguments)?;
         }
         let (name, action) = match tools::program_name(program) {
@@ -446,6 +446,7 @@ impl Expander<'_> {
         }
         if command.is_empty() {
             shell.host = Some(host);
+            shell.node_directory = None;
             self.add_step(at, "ssh".to_owned(), &[], shell.host.clone(), RunbookCommandKind::Nothing);
             return Ok(());
         }

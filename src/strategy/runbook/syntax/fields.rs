@@ -178,7 +178,7 @@ impl Expander<'_> {
             [..] if shell.variables.contains_key("IFS") => Err(unsupported("after an assignment to IFS")),
             // Each call gives another text, as it may in a real shell.
             ["date", ..] if filters.is_empty() => {
-                tools::parse_command(&fields, false).map(|_| format!("DATE{}", self.runbook.steps.len()))
+                tools::parse_command(&fields, None).map(|_| format!("DATE{}", self.runbook.steps.len()))
             }
             ["echo", ref rest @ ..] if rest.iter().all(|it| !it.starts_with('-') && !it.contains('\\')) => {
                 Ok(filters::apply(&filters, &(rest.join(" ") + "\n")).text)

@@ -37,6 +37,6 @@ impl Expander<'_> {
                 words.insert(1, format!("--namespace={namespace}"));
             }
         }
-        tools::parse_command(&words, shell.host.is_some())
+        tools::parse_command(&words, shell.directory_on_node())
     }
 }

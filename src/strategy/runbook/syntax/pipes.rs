@@ -14,7 +14,12 @@ use crate::config::escape::shell_quote;
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::files::{self, FilePipe};
 use crate::strategy::runbook::tools::filters::{self, Filter};
-use crate::strategy::runbook::tools::{RunbookCommandKind, harmless, program_name};
+use crate::strategy::runbook::tools::harmless::FILE_READERS;
+use crate::strategy::runbook::tools::node_file_commands::NodeFileCommand;
+use crate::strategy::runbook::tools::node_files::edit::Edit;
+use crate::strategy::runbook::tools::node_files::package_source::Manager;
+use crate::strategy::runbook::tools::node_files::paths;
+use crate::strategy::runbook::tools::{NodeAction, RunbookCommandKind, harmless, program_name};
 
 const UNSAVED_OBJECTS_HELP: &str = "only `kubectl get deploy|pdb|svc [NAME] -o yaml` can be saved, so remove the \
                                     redirection; `etcdctl snapshot save` makes a backup";
@@ -34,7 +39,15 @@ impl Expander<'_> {
         let output = self.expand_words(pipe.output.as_slice(), shell)?;
         let commands = std::iter::once(&fields).chain(&stages).map(|words| plain_command(words)).collect_vec();
         let is_call = commands.iter().filter_map(|words| words.first()).any(|name| shell.functions.contains_key(name));
-        if !is_call && files::is_file_pipe(&commands, &output) {
+        if !is_call && let Some(command) = self.parse_write_on_node(pipe, &commands, &output, shell) {
+            self.add_step(at, "tee".to_owned(), &commands[0], shell.host.clone(), RunbookCommandKind::OnNode(command));
+            let step = Arc::get_mut(self.runbook.steps.last_mut()?)?;
+            step.text += &(stages_text(&commands[1..]) + &redirection_text(pipe, &output));
+            return Some(());
+        }
+        let is_reader = commands[0].first().is_some_and(|program| FILE_READERS.contains(&program.as_str()));
+        let reads_on_node = is_reader && shell.host.is_some() && pipe.input.is_none();
+        if !is_call && !reads_on_node && files::is_file_pipe(&commands, &output) {
             return self.add_file_pipe(pipe, &commands, &output, shell);
         }
         if pipe.input.is_some() {
@@ -124,6 +137,33 @@ impl Expander<'_> {
         Some(())
     }
 
+    /// `echo` or a here-document that goes to a node's package source, by a redirection or through `tee`.
+    fn parse_write_on_node(
+        &mut self,
+        pipe: &Pipe,
+        commands: &[Vec<String>],
+        output: &[String],
+        shell: &Shell,
+    ) -> Option<NodeAction> {
+        let directory = shell.directory_on_node()?;
+        let last = commands.last()?.iter().map(String::as_str).collect_vec();
+        let (name, appends) = match (&last[..], output) {
+            (["tee", name], _) if commands.len() <= 2 => (*name, false),
+            (["tee", "-a", name], _) if commands.len() <= 2 => (*name, true),
+            (_, [name]) if commands.len() == 1 => (name.as_str(), pipe.appends),
+            _ => return None,
+        };
+        let manager = Manager::of_path(&paths::resolve(directory, name))?;
+        let text = match (commands[0].split_first()?, &pipe.input) {
+            ((program, words), None) if program == "echo" => words.join(" ") + "\n",
+            ((program, _), Some(document)) if program == "cat" || program == "tee" => {
+                self.expand_document(document, shell)?.to_string()
+            }
+            _ => return None,
+        };
+        Some(NodeAction::File(NodeFileCommand::EditSource(manager, Edit::Write { text, appends })))
+    }
+
     fn add_file_pipe(&mut self, pipe: &Pipe, commands: &[Vec<String>], output: &[String], shell: &Shell) -> Option<()> {
         let at = Location::of(&pipe.words, shell)?;
         let stdin = match &pipe.input {
@@ -135,11 +175,10 @@ impl Expander<'_> {
         for words in commands {
             self.reported(at.first_line, parsed.push(words, stdin.is_some()))?;
         }
-        let mut text = stages_text(&commands[1..]);
         if pipe.output.is_some() {
             self.reported(at.first_line, parsed.redirect(output, pipe.appends))?;
-            text.extend([if pipe.appends { " >> " } else { " > " }, &shell_quote(&output.concat())]);
         }
+        let text = stages_text(&commands[1..]) + &redirection_text(pipe, output);
         let (name, action) = match parsed.main_edit() {
             Some((name, edit)) => (name.to_owned(), RunbookCommandKind::Edit(edit.clone())),
             None => (commands[0][0].clone(), RunbookCommandKind::File(parsed.file_commands().next()?.clone())),
@@ -173,6 +212,11 @@ fn plain_command(words: &[String]) -> Vec<String> {
         *program = program_name(program).to_owned();
     }
     words
+}
+
+fn redirection_text(pipe: &Pipe, output: &[String]) -> String {
+    let operator = if pipe.appends { ">>" } else { ">" };
+    pipe.output.as_ref().map(|_| format!(" {operator} {}", shell_quote(&output.concat()))).unwrap_or_default()
 }
 
 fn stages_text(stages: &[Vec<String>]) -> String {

@@ -9,6 +9,7 @@ use super::parser::Statement;
 use super::word::ARGUMENTS;
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::files;
+use crate::strategy::runbook::tools::node_files::paths;
 
 /// The operator's shell, or one that `ssh`, `sh -c` or `watch` starts for a command.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +36,8 @@ pub(super) struct Shell {
     /// Where `cd` has led on the operator's machine, from the working directory.
     pub(super) directory: PathBuf,
     previous_directory: PathBuf,
+    /// Where `cd` has led on the node. `None` for the home directory.
+    pub(super) node_directory: Option<String>,
     /// The files that `rollproof shell` has read from disk and recorded for the next statement.
     pub(super) copies: Arc<files::Files>,
     /// Whether `watch` has started this shell.
@@ -70,6 +73,7 @@ impl Shell {
     /// The shell that a command, which ends at `end_offset`, starts on `host`.
     pub(super) fn child(&self, host: Option<String>, end_offset: usize) -> Shell {
         let mut child = Shell {
+            node_directory: self.node_directory.clone().filter(|_| host == self.host),
             host,
             outermost_ssh_end_offset: Some(end_offset),
             ssh_depth: self.ssh_depth + 1,
@@ -83,8 +87,19 @@ impl Shell {
         child
     }
 
-    /// `cd`. The working directory stands for the home directory.
+    /// The working directory, if the shell runs on a node.
+    pub(super) fn directory_on_node(&self) -> Option<&str> {
+        self.host.as_ref().map(|_| self.node_directory.as_deref().unwrap_or(paths::HOME))
+    }
+
+    /// `cd`. On the operator's machine, the working directory stands for the home directory.
     pub(super) fn change_directory(&mut self, arguments: &[String]) -> Result<(), UsageError> {
+        if let Some(directory) = self.directory_on_node() {
+            let name = arguments.last().filter(|name| *name != "-");
+            let next = name.map(|name| paths::resolve(directory, name));
+            self.node_directory = next.filter(|next| next.len() <= files::MAX_PATH_BYTES);
+            return Ok(());
+        }
         let next = match arguments.last().map_or("~", String::as_str) {
             "-" => self.previous_directory.clone(),
             name => files::resolve(&self.directory, name),

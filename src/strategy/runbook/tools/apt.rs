@@ -1,6 +1,8 @@
-//! apt, yum and dnf for the Kubernetes packages. The repository offers every version.
+//! apt, yum and dnf for the Kubernetes packages. Until the runbook edits a package source, the repository
+//! offers every version.
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
+use super::node_files::package_source::Manager;
 use super::ssh;
 use crate::base::{Time, Version};
 use crate::strategy::runbook::context::{
@@ -36,9 +38,10 @@ impl Package {
 
 impl NodePackages {
     /// Returns the package state of `node`. Initially, every package has the version of the node's kubelet.
-    fn of_node_mut<'c>(node: NodeId, context: &'c mut CommandContext<'_, '_, '_>) -> &'c mut NodePackages {
-        let versions = [context.turn.seen.instance(node).version; 3];
-        context.state.packages.entry(node).or_insert(NodePackages { versions, is_held: [false; 3] })
+    pub(super) fn of_node_mut<'c>(node: NodeId, context: &'c mut CommandContext<'_, '_, '_>) -> &'c mut NodePackages {
+        let first_version = context.turn.seen.instance(node).version;
+        let packages = NodePackages { versions: [first_version; 3], first_version, is_held: [false; 3] };
+        context.state.packages.entry(node).or_insert(packages)
     }
 
     pub(super) fn kubelet_version(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> Version {
@@ -157,7 +160,13 @@ fn take_packages(
 impl AptCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
-            AptCommand::Update => context.print("Reading package lists... Done"),
+            AptCommand::Update => {
+                Manager::Apt.update(node, context).map_err(|address| {
+                    let message = format!("E: The repository at {address} does not have a Release file.");
+                    apt_error(&message, "name a minor version in the address, such as v1.36".to_owned())
+                })?;
+                context.print("Reading package lists... Done");
+            }
             AptCommand::Mark { packages, hold } => {
                 for package in packages {
                     NodePackages::of_node_mut(node, context).is_held[*package as usize] = *hold;
@@ -171,6 +180,7 @@ impl AptCommand {
                 let mut versions = vec![plane.to];
                 versions.extend(plane.hops.iter().rev().map(|(version, _)| *version).chain([plane.from]));
                 versions.dedup();
+                versions.retain(|version| Manager::Apt.offers(*version, node, context));
                 for package in packages {
                     versions.iter().for_each(|it| context.print(format!("   {} | {it}-1.1", package.name())));
                 }
@@ -181,18 +191,36 @@ impl AptCommand {
     }
 }
 
+fn apt_error(message: &str, fix: String) -> CommandError {
+    CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_suggested_fix(fix) }
+}
+
+fn not_offered(name: &str, version: Version, manager: Manager) -> CommandError {
+    let fix = format!("on this node, set the version in {} to v{}.{}", manager.path(), version.major, version.minor);
+    match manager {
+        Manager::Apt => {
+            apt_error(&format!("E: Version '{version}' for '{name}' was not found"), fix + ", and run `apt-get update`")
+        }
+        Manager::Yum => {
+            CommandError::new(format!("Error: Unable to find a match: {name}-{version}")).with_suggested_fix(fix)
+        }
+    }
+}
+
 impl AptInstallCommand {
     fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (installed, target) = (*NodePackages::of_node_mut(node, context), context.turn.seen.spec.control_plane.to);
-        let refuse = |message: &str, fix: String| {
-            Err(CommandError { exit_code: APT_ERROR_EXIT_CODE, ..CommandError::new(message).with_suggested_fix(fix) })
-        };
+        let refuse = |message: &str, fix: String| Err(apt_error(message, fix));
+        let manager = if self.is_yum { Manager::Yum } else { Manager::Apt };
         let mut changes = Vec::new();
         for (package, wanted) in &self.packages {
             let (name, current, version) =
                 (package.name(), installed.versions[*package as usize], wanted.resolve(target));
-            if version == current {
-                context.print(format!("{name} is already the newest version ({version}-1.1)."));
+            let is_offered = manager.offers(version, node, context);
+            if version == current || !is_offered && matches!(wanted, RequestedAptVersion::Newest) {
+                context.print(format!("{name} is already the newest version ({current}-1.1)."));
+            } else if !is_offered {
+                return Err(not_offered(name, version, manager));
             } else if self.refuses_held && installed.is_held[*package as usize] {
                 let message = "E: Held packages were changed and -y was used without --allow-change-held-packages.";
                 return refuse(message, format!("run `apt-mark unhold {name}` first"));

@@ -32,7 +32,7 @@ impl UsageError {
 }
 
 /// The arguments of a runbook command that have not been parsed yet.
-pub(super) struct CommandArguments {
+pub(crate) struct CommandArguments {
     /// The program name and the subcommands parsed so far, such as `kubectl rollout`.
     pub(super) command_name: String,
     words: Vec<String>,

@@ -1,8 +1,10 @@
 //! `etcdctl` and `etcdutl`: etcd snapshots and the health of etcd members.
 
-use super::CommandAwaitingApiResponse;
 use super::arguments::{CommandArguments, UsageError};
-use super::etcd_data::{DATA_DIR, HOW_TO_RESTORE};
+use super::node_files::certificates::Connection;
+use super::node_files::paths;
+use super::{CommandAwaitingApiResponse, etcd_data};
+use crate::base::Version;
 use crate::strategy::runbook::cluster::{etcd_hosts, etcd_member};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, still_running,
@@ -11,46 +13,43 @@ use crate::strategy::runbook::side_effects::SavedEtcdSnapshot;
 use crate::world::components::etcd::Etcd;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
-use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use crate::world::messages::membership::Membership;
 use crate::world::messages::reported::{MemberList, ReportedState};
 
-/// The flags that only tell etcdctl how to connect or how to format.
-const IGNORED_ETCDCTL_FLAGS: [&str; 6] = ["--endpoints", "--cacert", "--cert", "--key", "--write-out", "-w"];
+/// The first etcd whose etcdctl has no `snapshot restore` and `status`. Source: etcd's CHANGELOG-3.6, pull request 13809.
+const ETCDUTL_ONLY_SINCE: Version = Version::new(3, 6, 0);
 /// The flags that describe the restored member. The simulated restore forms the same cluster again.
 const RESTORE_FLAGS: [&str; 5] =
     ["--name", "--initial-cluster", "--initial-cluster-token", "--initial-advertise-peer-urls", "--bump-revision"];
 /// etcdctl's error if the local member does not respond or has no quorum.
 const ETCDCTL_TIMEOUT_MESSAGE: &str = "Error: context deadline exceeded";
 
+/// A command of `etcdctl` or `etcdutl`.
+#[derive(Debug)]
+pub(crate) struct EtcdTool {
+    pub(crate) command: EtcdctlCommand,
+    /// `None` for `etcdutl`.
+    connection: Option<Connection>,
+}
+
+/// The paths are absolute.
 #[derive(Debug)]
 pub(crate) enum EtcdctlCommand {
     Save(String),
-    Status(String),
-    /// `etcdctl snapshot restore`. Simulates the whole procedure: stop the API servers, restore each member, restart.
-    Restore {
-        path: String,
-        /// Without `--data-dir`, the command also stands for moving the old data aside.
-        has_data_dir: bool,
-    },
-    /// A restore into a directory that etcd does not read yet.
-    Unpack(String),
-    /// An edit of etcd's manifest, which is taken to point it at that directory.
-    UseUnpacked,
+    Status { path: String, is_table: bool },
+    Restore { path: String, data_dir: Option<String> },
     MemberList,
-    Health {
-        of_cluster: bool,
-    },
-    EndpointStatus {
-        of_cluster: bool,
-    },
+    Health { of_cluster: bool },
+    EndpointStatus { of_cluster: bool },
 }
 
-pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
-    arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
+/// `directory` is the working directory on the node.
+pub(super) fn parse_etcdctl(arguments: &mut CommandArguments, directory: &str) -> Result<EtcdTool, UsageError> {
+    let connection = Connection::parse(arguments, directory)?;
+    let is_table = arguments.take_flag_value(&["--write-out", "-w"])?.is_some_and(|format| format == "table");
     arguments.skip_flags_with_values(&RESTORE_FLAGS)?;
     arguments.take_bool_flag(&["--mark-compacted", "--skip-hash-check"])?;
-    let data_dir = arguments.take_flag_value(&["--data-dir"])?;
+    let data_dir = arguments.take_flag_value(&["--data-dir"])?.map(|name| paths::resolve(directory, &name));
     let is_offline = arguments.command_name == "etcdutl";
     let subjects: &[&str] = if is_offline { &["snapshot"] } else { &["snapshot", "member", "endpoint"] };
     let command = match arguments.take_subcommand(subjects)? {
@@ -66,30 +65,44 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
         _ => {
             let verbs: &[&str] = if is_offline { &["restore", "status"] } else { &["save", "restore", "status"] };
             let verb = arguments.take_subcommand(verbs)?;
-            let path = arguments.take_operands(1..=1, "one file name")?.concat();
+            let path = paths::resolve(directory, &arguments.take_operands(1..=1, "one file name")?.concat());
             match verb {
                 "save" => EtcdctlCommand::Save(path),
-                "status" => EtcdctlCommand::Status(path),
-                _ if data_dir.as_ref().is_some_and(|it| it.trim_end_matches('/') != DATA_DIR) => {
-                    EtcdctlCommand::Unpack(path)
-                }
-                _ => EtcdctlCommand::Restore { path, has_data_dir: data_dir.is_some() },
+                "status" => EtcdctlCommand::Status { path, is_table },
+                _ => EtcdctlCommand::Restore { path, data_dir },
             }
         }
     };
-    arguments.expect_end().map(|()| command)
+    arguments.expect_end().map(|()| EtcdTool { command, connection: (!is_offline).then_some(connection) })
 }
 
-impl EtcdctlCommand {
+impl EtcdTool {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let cluster = context.turn.seen;
-        let hosts = etcd_hosts(cluster);
-        let Some(&(_, master)) = hosts.iter().find(|(host, _)| *host == node) else {
+        let Some(&(_, master)) = etcd_hosts(cluster).iter().find(|(host, _)| *host == node) else {
             let host =
                 if cluster.external_etcd.is_some() { "a machine such as etcd-1" } else { "a control-plane node" };
             let fix = format!("run etcdctl on {host}, where etcd runs");
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE).with_suggested_fix(fix));
         };
+        let reads_file = matches!(self.command, EtcdctlCommand::Status { .. } | EtcdctlCommand::Restore { .. });
+        let version = cluster.spec.control_plane.etcd_of(etcd_member(master, cluster).version);
+        match &self.connection {
+            // The node's etcdctl may be older than its etcd.
+            Some(_) if reads_file && version >= ETCDUTL_ONLY_SINCE => {
+                context.print_stderr("(rollproof: warning: etcdctl 3.6 no longer has this command; use etcdutl)");
+            }
+            Some(connection) if !reads_file => connection.check(context)?,
+            Some(_) | None => {}
+        }
+        self.command.start(node, master, context)
+    }
+}
+
+impl EtcdctlCommand {
+    fn start(&self, node: NodeId, master: MasterId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        let cluster = context.turn.seen;
+        let hosts = etcd_hosts(cluster);
         let serves = |master: MasterId| etcd_member(master, cluster).ready;
         match self {
             EtcdctlCommand::Save(_) if !serves(master) => {
@@ -97,13 +110,6 @@ impl EtcdctlCommand {
                 let error = CommandError::new(ETCDCTL_TIMEOUT_MESSAGE).with_suggested_fix(fix);
                 let summary = format!("{ETCDCTL_TIMEOUT_MESSAGE}, because this etcd member was already unavailable");
                 return Err(CommandError { summary: Some(summary), ..error });
-            }
-            // A member that does not serve may have lost its data. Source: etcd's snapshot `Restore`, for the error.
-            EtcdctlCommand::Restore { has_data_dir: true, .. }
-                if serves(master) && !context.state.moved_etcd_data.contains_key(&node) =>
-            {
-                let message = format!("Error: data-dir \"{DATA_DIR}\" not empty or could not be read");
-                return Err(CommandError::new(message).with_suggested_fix(HOW_TO_RESTORE));
             }
             EtcdctlCommand::MemberList if !serves(master) => {
                 return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
@@ -118,13 +124,13 @@ impl EtcdctlCommand {
                     map_api_error: |_| CommandError::new(ETCDCTL_TIMEOUT_MESSAGE),
                 });
             }
-            EtcdctlCommand::Status(path) => {
-                let revision = context.state.snapshots[find_snapshot(node, path, context)?].revision;
-                context.print(format!("REVISION\n{revision}"));
+            EtcdctlCommand::Status { path, is_table } => {
+                print_snapshot_status(&find_snapshot(node, path, context)?, *is_table, context);
             }
-            EtcdctlCommand::Restore { path, .. } => return start_snapshot_restore(node, path, context),
-            EtcdctlCommand::Unpack(path) => unpack(node, path, context)?,
-            EtcdctlCommand::UseUnpacked => return use_unpacked(node, context),
+            EtcdctlCommand::Restore { path, data_dir } => {
+                let snapshot = find_snapshot(node, path, context)?;
+                return etcd_data::restore(snapshot, data_dir.as_deref(), (node, master), context);
+            }
             EtcdctlCommand::MemberList => {
                 let members = hosts.into_iter().filter(|(_, master)| member_list(cluster).standing(*master).is_some());
                 for (node, master) in members {
@@ -146,9 +152,14 @@ impl EtcdctlCommand {
     }
 }
 
-/// Returns the index, among all saved etcd snapshots, of the last one written to `path` on `node`. Fails if none was.
-fn find_snapshot(node: NodeId, path: &str, context: &CommandContext<'_, '_, '_>) -> Result<usize, CommandError> {
-    context.state.snapshots.iter().rposition(|saved| saved.node == node && saved.path == path).ok_or_else(|| {
+/// The last snapshot that was written to `path` on `node`.
+fn find_snapshot(
+    node: NodeId,
+    path: &str,
+    context: &CommandContext<'_, '_, '_>,
+) -> Result<SavedEtcdSnapshot, CommandError> {
+    let found = context.state.snapshots.iter().rfind(|saved| saved.node == node && saved.path == path);
+    found.cloned().ok_or_else(|| {
         CommandError::new(format!("Error: open {path}: no such file or directory"))
             .with_suggested_fix("first save a snapshot to this file on the same node, with `etcdctl snapshot save`")
     })
@@ -158,34 +169,14 @@ fn member_list(cluster: &ReportedState<'_>) -> MemberList {
     cluster.external_etcd.map_or(cluster.members, Etcd::member_list)
 }
 
-fn unpack(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
-    find_snapshot(node, path, context)?;
-    context.state.unpacked_snapshots.insert(node, (context.log_index, path.to_owned()));
-    context.print(format!("restored snapshot {path}\n(rollproof: etcd uses it once you edit its manifest)"));
-    Ok(())
-}
-
-fn use_unpacked(node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-    let Some((_, path)) = context.state.unpacked_snapshots.get(&node).cloned() else {
-        let error = CommandError::not_simulated("an edit of etcd's manifest is simulated only as the end of a restore");
-        return Err(error.with_suggested_fix("first run `etcdutl snapshot restore FILE --data-dir DIR` on this node"));
-    };
-    start_snapshot_restore(node, &path, context)
-}
-
-fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-    let taken_at = context.state.snapshots[find_snapshot(node, path, context)?].at;
-    context.state.moved_etcd_data.clear();
-    context.state.unpacked_snapshots.clear();
-    context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
-    still_running(CommandAwaitingApiResponse {
-        request_id: context.turn.give(Command::RestoreFrom(taken_at)),
-        success_output: format!(
-            "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers; \
-             `sleep 120` lets them start)"
-        ),
-        map_api_error: |error| CommandError::new(format!("Error: {}", error.name())),
-    })
+/// Of the real columns, only the revision is simulated.
+fn print_snapshot_status(snapshot: &SavedEtcdSnapshot, is_table: bool, context: &mut CommandContext<'_, '_, '_>) {
+    let values = ["<unknown>", &snapshot.revision.to_string(), "<unknown>", "<unknown>"].map(str::to_owned);
+    let header = ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"].map(str::to_owned);
+    match is_table {
+        true => context.print_table(&[header.to_vec(), values.to_vec()]),
+        false => context.print(values.join(", ")),
+    }
 }
 
 /// Prints each member's endpoint, ID, version, database size, whether it is the leader, and whether it is a learner.

@@ -98,7 +98,7 @@ impl FilePipe {
         let reads = stage.reads();
         let uses_files = reads.iter().any(|it| *it != STDIN) || matches!(stage, Stage::File(FileCommand::List { .. }));
         if uses_files && self.is_on_node {
-            let help = "simulated nodes have no files; your own are available outside `ssh`";
+            let help = "your own files are available outside `ssh`";
             let help = unavailable::explain_file(words).unwrap_or(help);
             return Err(UsageError::new(format!("`{name}` is not supported for files on a node"), help));
         }

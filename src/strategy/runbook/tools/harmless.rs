@@ -37,6 +37,8 @@ const COMMANDS: &[&str] = &[
     USE_CONTEXT,
 ];
 
+/// The programs that print a file, or list a directory.
+pub(crate) const FILE_READERS: [&str; 6] = ["cat", "less", "more", "pager", "grep", "ls"];
 /// The commands that only read, and whose output is simulated.
 const READERS: [&str; 10] = [
     HELP,
@@ -72,7 +74,7 @@ pub(super) fn parse(program: &str, arguments: &[String]) -> Result<Option<&'stat
 }
 
 pub(crate) fn is_reader(name: &str) -> bool {
-    READERS.contains(&name)
+    READERS.contains(&name) || FILE_READERS.contains(&name)
 }
 
 pub(crate) fn is_check(name: &str) -> bool {

@@ -4,6 +4,7 @@
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use super::health_job::HealthJob;
+use super::node_files::paths::DATA_DIR;
 use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::parts::NON_ETCD_STATIC_PODS;
@@ -284,6 +285,12 @@ impl KubeadmUpgradeCommand {
         if cluster.instance(node).master.is_none() {
             context.print("[upgrade/control-plane] Skipping phase. Not a control plane node.");
             return Ok(None);
+        }
+        // Source: Kubernetes documentation, "Operating etcd clusters for Kubernetes", "Restoring an etcd cluster".
+        if self.upgrades_etcd && context.state.etcd_data(node).paths.directory().as_deref() != Some(DATA_DIR) {
+            let reason = "kubeadm points etcd at the directory in the ConfigMap kubeadm-config, which is not simulated";
+            let fix = format!("restore into {DATA_DIR}, or pass --etcd-upgrade=false");
+            return Err(CommandError::not_simulated(reason).with_suggested_fix(fix));
         }
         context.print("[upgrade/preflight] Pulling images required for setting up a Kubernetes cluster");
         context.print(format!(

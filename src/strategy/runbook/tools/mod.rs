@@ -2,7 +2,7 @@
 
 mod apt;
 pub(crate) mod arguments;
-mod etcd_data;
+pub(super) mod etcd_data;
 pub(super) mod etcdctl;
 pub(crate) mod files;
 pub(crate) mod filters;
@@ -11,6 +11,8 @@ mod health_job;
 pub(super) mod kops;
 mod kubeadm;
 pub(crate) mod kubectl;
+pub(super) mod node_file_commands;
+pub(crate) mod node_files;
 pub(super) mod node_list;
 pub(super) mod ssh;
 mod static_pods;
@@ -30,6 +32,7 @@ use crate::world::messages::fact::{StepPhase, UpgradeUnit};
 use RunbookCommandKind::*;
 use arguments::{CommandArguments, UsageError};
 use kubectl::{PodOverrides, edit};
+use node_file_commands::NodeFileCommand;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
 pub(super) const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 21] = [
@@ -117,9 +120,10 @@ impl RunbookCommandKind {
     pub(crate) fn returns_early(&self) -> bool {
         match self {
             Kubectl(command) => command.returns_early(),
-            Edit(_) | OnNode(NodeAction::Systemd(_) | NodeAction::StaticPod(_) | NodeAction::Etcdctl(_)) => {
-                self.is_disruptive()
-            }
+            Edit(_)
+            | OnNode(
+                NodeAction::Systemd(_) | NodeAction::StaticPod(_) | NodeAction::Etcdctl(_) | NodeAction::File(_),
+            ) => self.is_disruptive(),
             OnNode(NodeAction::Kubeadm(_) | NodeAction::Apt(_)) | Kops(_) => false,
             Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | File(_) | NodeList(_) => false,
         }
@@ -136,17 +140,33 @@ pub(crate) enum NodeAction {
     Kubeadm(kubeadm::KubeadmCommand),
     Apt(apt::AptCommand),
     Systemd(systemd::SystemdCommand),
-    Etcdctl(etcdctl::EtcdctlCommand),
+    Etcdctl(etcdctl::EtcdTool),
+    File(NodeFileCommand),
     StaticPod(static_pods::StaticPodCommand),
 }
 
-/// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `has_host` is
-/// whether the command runs on a node through `ssh`.
-pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String, RunbookCommandKind), UsageError> {
+/// Parses one runbook command. Returns its name, such as `kubectl drain`, and the action to simulate. `on_node` is
+/// the working directory, if the command runs on a node through `ssh`.
+pub(super) fn parse_command(
+    words: &[String],
+    on_node: Option<&str>,
+) -> Result<(String, RunbookCommandKind), UsageError> {
     let (program, rest) = words.split_first().map_or(("", words), |(program, rest)| (program_name(program), rest));
     if let Some(name) = harmless::parse(program, rest)? {
-        let note = unavailable::explain(name, &[]).map(|reason| Echo(format!("({reason})")));
+        // A node has a working directory.
+        let reason = unavailable::explain(name, &[]).filter(|_| name != "cd" || on_node.is_none());
+        let note = reason.map(|reason| Echo(format!("({reason})")));
         return Ok((name.to_owned(), note.unwrap_or(Nothing)));
+    }
+    if let Some(command) = on_node.and_then(|directory| NodeFileCommand::parse(program, rest, directory)) {
+        return Ok((program.to_owned(), OnNode(NodeAction::File(command?))));
+    }
+    let directory = on_node.unwrap_or_default();
+    if program == "rm"
+        && on_node.is_some()
+        && let Some(command) = static_pods::parse_rm(rest, directory)
+    {
+        return Ok((program.to_owned(), OnNode(NodeAction::StaticPod(command))));
     }
     let mut arguments = CommandArguments::new(program, rest);
     let action = match program {
@@ -160,19 +180,16 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "apt" | "apt-get" | "apt-mark" | "apt-cache" => OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?)),
         "yum" | "dnf" => OnNode(NodeAction::Apt(apt::parse_yum(&mut arguments)?)),
         "systemctl" | "reboot" | "shutdown" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
-        "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
+        "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments, directory)?)),
         "mv" => OnNode(NodeAction::StaticPod(static_pods::parse_mv(&mut arguments)?)),
         "killall" => OnNode(NodeAction::StaticPod(static_pods::parse_killall(rest)?)),
-        editor if has_host && etcd_data::edits_manifest(editor, rest) => {
-            OnNode(NodeAction::Etcdctl(etcdctl::EtcdctlCommand::UseUnpacked))
-        }
         other => {
             let usage = UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS);
             let help = unavailable::explain_file(rest).map_or(usage.help, str::to_owned);
             return Err(UsageError { help, ..usage });
         }
     };
-    if !has_host && matches!(action, OnNode(_)) {
+    if on_node.is_none() && matches!(action, OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
         return Err(UsageError::new(format!("`{program}` must run on a node"), help));
     }
@@ -225,6 +242,7 @@ impl RunbookCommandKind {
                     NodeAction::Apt(command) => command.start(node, context),
                     NodeAction::Systemd(command) => command.start(node, context),
                     NodeAction::Etcdctl(command) => command.start(node, context),
+                    NodeAction::File(command) => command.start(node, context),
                     NodeAction::StaticPod(command) => command.run(node, context).map(|()| None),
                 }
             }
@@ -243,9 +261,8 @@ impl RunbookCommandKind {
                 matches!(command, kubeadm::KubeadmCommand::Upgrade(_))
             }
             OnNode(NodeAction::Systemd(command)) => !matches!(command, systemd::SystemdCommand::Reload),
-            OnNode(NodeAction::Etcdctl(command)) => {
-                matches!(command, etcdctl::EtcdctlCommand::Restore { .. } | etcdctl::EtcdctlCommand::UseUnpacked)
-            }
+            OnNode(NodeAction::Etcdctl(tool)) => matches!(tool.command, etcdctl::EtcdctlCommand::Restore { .. }),
+            OnNode(NodeAction::File(command)) => matches!(command, NodeFileCommand::EditManifest { .. }),
         }
     }
 

@@ -1,15 +1,13 @@
-//! `mv` of a static pod's manifest or of etcd's data, and `killall` of the API server.
+//! `mv` of a static pod's manifest, `mv` and `rm` of etcd's data, and `killall` of the API server.
 
 use super::arguments::{CommandArguments, UsageError};
-use super::etcd_data::{DATA_DIR, DataMove, HOW_TO_RESTORE};
+use super::etcd_data::{DataMove, HOW_TO_RESTORE};
+use super::node_files::paths::{self, DATA_DIR, MANIFESTS};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::side_effects::MovedManifest;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::command::Command;
 use crate::world::messages::disturbance::ControlPlaneProcess;
-
-/// kubeadm's `staticPodPath`.
-const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
 #[derive(Debug)]
 pub(crate) enum StaticPodCommand {
@@ -29,7 +27,7 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
     let command = match &paths[..] {
         _ if !paths.iter().all(is_plain) => None,
         [from, to] if from.starts_with(DATA_DIR) && !is_inside(to) => {
-            DataMove::parse(from, to).map(StaticPodCommand::MoveData)
+            DataMove::parse(from, Some(to)).map(StaticPodCommand::MoveData)
         }
         [from, to] if !is_inside(to) => {
             let mut processes = ControlPlaneProcess::ALL.into_iter();
@@ -50,6 +48,13 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
     })
 }
 
+/// `None` unless it removes etcd's data.
+pub(super) fn parse_rm(arguments: &[String], directory: &str) -> Option<StaticPodCommand> {
+    let (name, flags) = arguments.split_last()?;
+    let is_recursive = flags.iter().all(|flag| flag.starts_with('-')) && flags.concat().contains(['r', 'R']);
+    DataMove::parse(&paths::resolve(directory, name), None).filter(|_| is_recursive).map(StaticPodCommand::MoveData)
+}
+
 pub(super) fn parse_killall(arguments: &[String]) -> Result<StaticPodCommand, UsageError> {
     const SIGTERM: [&str; 6] = ["", "-s SIGTERM", "-s TERM", "-SIGTERM", "-TERM", "-15"];
     match arguments.split_last() {
@@ -65,6 +70,20 @@ pub(super) fn parse_killall(arguments: &[String]) -> Result<StaticPodCommand, Us
 
 fn file_name(process: ControlPlaneProcess) -> String {
     format!("{}.yaml", process.name())
+}
+
+/// Where the process's manifest is now. `None` if the node has none.
+pub(super) fn manifest_path(
+    process: ControlPlaneProcess,
+    node: NodeId,
+    context: &CommandContext<'_, '_, '_>,
+) -> Option<String> {
+    let cluster = context.turn.seen;
+    cluster.instance(node).master.filter(|_| cluster.runs_on_masters(process))?;
+    let moved = context.state.moved_manifests.iter().find(|moved| moved.node == node && moved.process == process);
+    let place = moved.map_or(MANIFESTS, |moved| &moved.to);
+    let is_file = place.rsplit('/').next().is_some_and(|name| name.contains(".y"));
+    Some(if is_file { place.to_owned() } else { format!("{place}/{}", file_name(process)) })
 }
 
 fn no_such_file(path: &str) -> CommandError {
@@ -127,6 +146,7 @@ fn move_back(
         return Err(error.with_suggested_fix("use the path that the manifest was moved to"));
     };
     let process = context.state.moved_manifests.remove(index).process;
-    context.turn.give(Command::MoveManifest { master, process, is_present: true });
+    let lacks_data = process == ControlPlaneProcess::Etcd && context.state.etcd_data(node).misdirected_by.is_some();
+    context.turn.give(Command::MoveManifest { master, process, is_present: !lacks_data });
     Ok(())
 }

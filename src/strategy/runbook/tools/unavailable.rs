@@ -53,8 +53,8 @@ const REASONS: &[(&[&str], &str)] = &[
     ),
     (
         &["scp", "rsync"],
-        "simulated nodes have no files to copy; an etcd snapshot stays on its node, where `etcdctl snapshot status` \
-         finds it",
+        "files are not copied; an etcd snapshot stays on its node, where `etcdctl snapshot status` finds it, and one \
+         restore stands for all members",
     ),
     (&["pager", "cp", "sed", "touch"], NO_FILE_CHANGES),
     (&["crictl", "crictl ps", "docker"], "a node's containers are not simulated; use `kubectl get pods -A -o wide`"),
@@ -63,7 +63,7 @@ const REASONS: &[(&[&str], &str)] = &[
     (&["package etcd-client", "package etcd"], "etcdctl and etcdutl are already installed; leave this step out"),
     (
         &["apt list", "apt-cache policy", "yum list", "dnf list"],
-        "the repository offers every version; `apt-cache madison kubeadm` shows those of this upgrade",
+        "`apt-cache madison kubeadm` shows the versions of this upgrade",
     ),
     (
         &["curl", "wget"],
@@ -82,7 +82,10 @@ const REASONS: &[(&[&str], &str)] = &[
         "use `systemctl restart kubelet`; to stop a static pod, `mv` its manifest out of /etc/kubernetes/manifests",
     ),
     (&["poweroff", "halt", "systemctl poweroff"], "use `reboot`, or `fault node-power-off NODE`"),
-    (&["chown", "rm"], "no command changes your files, and nodes have none; leave this step out"),
+    (
+        &["chown", "rm"],
+        "no command changes your files, and on a node only etcd's data can be removed; leave this step out",
+    ),
     (&["kubectl version --client", "kubectl version --short"], "only the server has a version; use `kubectl version`"),
     (&["kubectl get cs", "kubectl get componentstatuses"], "use `kubectl get pods -n kube-system`"),
     (
@@ -111,24 +114,25 @@ const NO_EDITOR: &str = if IS_PLAYGROUND {
 };
 
 const NO_FILE_CHANGES: &str = if IS_PLAYGROUND {
-    "no command changes your files, and nodes have none; use this page's editor, `cat > FILE <<EOF` for a file in \
+    "no command changes your files; use this page's editor, `cat > FILE <<EOF` for a file in \
      memory, or `kubectl patch`"
 } else {
-    "no command changes your files, and nodes have none; use another terminal, `cat > FILE <<EOF` for a file in \
+    "no command changes your files; use another terminal, `cat > FILE <<EOF` for a file in \
      memory, or `kubectl patch`"
 };
 
-const NO_DOWNLOADS: &str = "the tools are installed, and the package repository offers every version; leave this step \
-                            out, and go on with `apt-get update`";
+const NO_DOWNLOADS: &str = "the tools and the repository's key are installed; leave this step out, and go on with \
+                            `apt-get update`";
 
 /// Parts of the addresses from which walkthroughs install tools.
 const DOWNLOADS: [&str; 5] = ["pkgs.", "packages.", "dl.k8s.io", "release", "download"];
 
 /// Parts of the paths that walkthroughs edit, and what to do instead.
-const FILES: [(&str, &str); 4] = [
+const FILES: [(&str, &str); 5] = [
+    ("/sources.list.d/", "a node's only package source is /etc/apt/sources.list.d/kubernetes.list"),
     ("/etc/apt/", NO_DOWNLOADS),
     ("/etc/yum.repos.d/", NO_DOWNLOADS),
-    ("manifests/etcd.yaml", "to use a restored directory, edit this file with `vi` or `sed -i` on its node"),
+    ("manifests/etcd.yaml", "on its node, read this file with `cat`, or edit it with `sed -i` or `vi`"),
     ("release", "the operating system is not simulated, so both `apt-get` and `yum` work"),
 ];
 

@@ -7,6 +7,7 @@ use super::drain::duration_from_seconds_flag;
 use super::fields::FieldSelector;
 use super::kinds::ResourceKind;
 use super::selection::ObjectSelection;
+use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
 use crate::base::Span;
 use crate::strategy::actor::wait::WaitReason;
 use crate::strategy::machinery::parts::WATCH_POLL;
@@ -68,9 +69,24 @@ fn has_random_pod_name_suffix(pod_name: &str) -> bool {
 }
 
 impl DeleteCommand {
+    /// Deleting a mirror pod leaves its static pod running. Source: Kubernetes documentation, "Create static Pods".
+    fn names_only_mirror_pods(&self, context: &CommandContext<'_, '_, '_>) -> bool {
+        let cluster = context.turn.seen;
+        let is_mirror = |name: &String| MirrorPod::all(cluster).iter().any(|pod| pod.name(cluster) == *name);
+        let names = &self.selection.names;
+        self.selection.namespace.as_deref() == Some(SYSTEM_NAMESPACE)
+            && !names.is_empty()
+            && names.iter().all(is_mirror)
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         if self.selection.resource == ResourceKind::Node {
             return delete_node::start(&self.selection, self.ignores_missing, context);
+        }
+        if self.names_only_mirror_pods(context) {
+            context.require_api_available()?;
+            self.selection.names.iter().for_each(|name| context.print(format!("pod \"{name}\" deleted")));
+            return Ok(None);
         }
         self.selection.refuse_static_pods(context)?;
         let pods = self.selection.existing_pods(&self.fields, context)?;

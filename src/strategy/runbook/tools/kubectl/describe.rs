@@ -221,19 +221,25 @@ fn mirror_pod(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> Vec<Strin
         format!("  {name}:"),
         format!("    Image:\t{name}:{tag}"),
     ];
+    let paths = context.state.etcd_data(pod.node).paths;
     if is_etcd {
         lines.extend([
             "    Command:".to_owned(),
             "      etcd".to_owned(),
             "      --cert-file=/etc/kubernetes/pki/etcd/server.crt".to_owned(),
-            "      --data-dir=/var/lib/etcd".to_owned(),
+            format!("      --data-dir={}", paths.data_dir),
             "      --key-file=/etc/kubernetes/pki/etcd/server.key".to_owned(),
             format!("      --listen-client-urls=https://127.0.0.1:2379,https://{host}:2379"),
             "      --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt".to_owned(),
+            "    Mounts:".to_owned(),
+            format!("      {} from etcd-data (rw)", paths.mount_path),
         ]);
     }
     lines.extend(["Conditions:".to_owned(), "  Type\tStatus".to_owned()]);
     lines.push(format!("  Ready\t{}", truth(state.ready)));
+    if is_etcd {
+        lines.extend(["Volumes:".to_owned(), "  etcd-data:".to_owned(), format!("    Path:\t{}", paths.host_path)]);
+    }
     lines
 }
 
