@@ -11,6 +11,7 @@ pub(crate) const REJECTED: &str = "setting";
 
 /// Consecutive values that hold. Both ends have passed all runs of a default `rollproof run`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Interval {
     /// The lowest value, in the unit of its range.
@@ -25,6 +26,7 @@ pub struct Interval {
 
 /// A value that does not hold, with its worst problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct RangeLimit {
     /// The value, in the unit of its range.

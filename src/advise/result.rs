@@ -28,6 +28,7 @@ use crate::sim::result::verdict::Evidence;
 
 /// An advised change to one scenario key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AdvisedChange {
     /// The full scenario key to change, such as `app.web.pre_stop`.

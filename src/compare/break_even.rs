@@ -23,6 +23,7 @@ const MINUTE: u32 = 60;
 
 /// How the verdict depends on the value of a key, as far as the tried values show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum BreakEvenShape {
@@ -40,6 +41,7 @@ pub enum BreakEvenShape {
 
 /// Where the verdict changes within the range of one key.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct BreakEven {
     /// The scenario key.

@@ -17,6 +17,7 @@ const DISTRIBUTION_KEYS: [&str; 4] = ["fixed", "uniform", "exponential", "lognor
 
 /// Why a setting differs between variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum DifferenceKind {
@@ -28,6 +29,7 @@ pub enum DifferenceKind {
 
 /// A setting that differs between variants although the user did not vary it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct SettingDifference {
     /// The setting's path. `*` stands for all node pools or workloads that have the setting.

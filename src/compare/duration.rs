@@ -15,6 +15,7 @@ use crate::sim::drivers::complete::OutcomeDetailLevel;
 
 /// The shortest and the longest upgrade, in seconds, of all seeds and of each estimate at either end of its range.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct DurationRange {
     pub(crate) low: f64,
     /// Infinite, and `null` in JSON, if the upgrade does not complete at the slower end of an estimate.

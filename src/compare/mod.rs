@@ -81,6 +81,7 @@ impl Variant {
 
 /// The result of a comparison. `rollproof compare` prints it as JSON, field by field.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Comparison {
     /// The version of the comparison's JSON format.
@@ -240,6 +241,7 @@ impl Comparison {
 
 /// A comparison of two upgrade variants on the same seeds. Differences are the second's metric minus the first's.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct PairedComparison {
     /// The name of the first variant.

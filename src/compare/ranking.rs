@@ -22,6 +22,7 @@ use crate::statistics::{holm, paired, probability};
 
 /// A metric in which the compared variants can differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum ComparedMetric {
@@ -96,6 +97,7 @@ pub(crate) const DURATION_MARGIN: (f64, f64) = (0.03, 30.0);
 
 /// The difference between two variants in one metric on the same seeds: the second variant's value minus the first's.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Difference {
     /// The metric that is compared.
@@ -117,6 +119,7 @@ impl Difference {
 
 /// A variant that is not significantly worse than the top-ranked variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Tie {
     /// The name of the upgrade variant that ties with the top-ranked one.
@@ -139,6 +142,7 @@ impl Tie {
 
 /// Why the top-ranked variant of a comparison is not declared the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum NoWinner {

@@ -35,6 +35,7 @@ pub struct RiskOptions {
 
 /// The avoidable and unavoidable harm that one fault does during a variant's upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct VariantRisk {
     /// The fault harm: the seconds of API outage and of lost traffic that one fault causes, summed over all its kinds

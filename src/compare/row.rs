@@ -30,6 +30,7 @@ pub(super) const P95_QUANTILE: Ratio = Ratio::from_ppm(950_000);
 
 /// The distribution of a metric over seeds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct MetricSpread {
     /// The median of the metric over all seeds.
@@ -42,6 +43,7 @@ pub struct MetricSpread {
 
 /// A variant's way back, over the seeds on which the scenario's `[rollback]` finished.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct VariantRollback {
     /// The time until all workers run the old version again, in seconds.
@@ -54,6 +56,7 @@ pub struct VariantRollback {
 
 /// The results of one variant.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct VariantResult {
     /// The variant's name.
@@ -87,6 +90,7 @@ pub struct VariantResult {
     pub minor: bool,
     /// The first seed that refutes the variant, or else the first that is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
     pub replay: Option<Replay>,
     /// Whether the variant passes `--fail-on`. Omitted without it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -188,6 +192,7 @@ pub struct VariantResult {
     pub pareto_optimal: bool,
     /// Lines that explain why the variant failed on its first failing seed. If no seed failed, they name the upgrade
     /// phases that took longest.
+    #[cfg_attr(feature = "cli", schemars(with = "Vec<String>"))]
     pub mechanism: Vec<ChainLine>,
     /// The variant's scenario as TOML.
     #[serde(skip)]
@@ -222,6 +227,7 @@ pub(crate) struct Standing {
 
 /// The state in which an incomplete upgrade left the cluster.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FinalState {
     /// The seed of the run.

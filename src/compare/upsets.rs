@@ -24,6 +24,7 @@ const MAX_RETRIED_SEEDS: usize = 20;
 
 /// A plausible value of an estimate, with which the answer of a comparison changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct Upset {
     /// The scenario key that states the real value.
     pub(crate) key: String,

@@ -34,6 +34,7 @@ use crate::statistics::sequential::{Decision, TrialCounts, confidence_sequence};
 
 /// The result of a proof: its verdict, scope and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Proof {
     /// The version of the JSON format in which this result of `rollproof prove` is printed.
@@ -147,6 +148,7 @@ pub struct Proof {
     /// The name and totals of each batch of simulation runs, in order, for the proof certificate. The JSON output has
     /// only a summary of them.
     #[serde(rename = "shortcuts", serialize_with = "super::explore::shortcuts::serialize_checks")]
+    #[cfg_attr(feature = "cli", schemars(with = "super::explore::shortcuts::ShortcutChecks"))]
     pub batches: Vec<(String, RunTotals)>,
     /// The flaws and residual risks of each batch that found some, for a proof certificate.
     #[serde(skip)]
@@ -176,6 +178,7 @@ impl Proof {
 
 /// The faults, invariants and seeds that a proof's verdict covers.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Scope {
     /// The maximum number of faults in one run.
@@ -224,6 +227,7 @@ impl Scope {
 
 /// The time at risk of dropping requests that a combination of fault kinds causes without and with the upgrade.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct NoUpgradeComparison {
     /// The names of the injected fault kinds, joined by a plus sign.
@@ -259,6 +263,7 @@ impl NoUpgradeComparison {
 
 /// The pass criteria that the upgrade plan is checked against with a given number of faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct PassCriteria {
     /// The number of injected faults per run to which these pass criteria apply.
@@ -271,6 +276,7 @@ pub struct PassCriteria {
 
 /// How the runs of one stage of a proof were chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SearchMethod {
@@ -292,6 +298,7 @@ impl SearchMethod {
 
 /// One stage of a proof, such as all single faults, with its results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ProofStage {
     /// The number of faults in each run.

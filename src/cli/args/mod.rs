@@ -126,7 +126,7 @@ pub(crate) enum Command {
     /// Describe a strategy, scenario, fault, invariant or rule
     #[command(after_help = examples::SHOW_HELP_EXAMPLES)]
     Show(ShowArgs),
-    /// Print the JSON Schema of scenario files or run results
+    /// Print the JSON Schema of an input file or a result
     #[command(after_help = examples::SCHEMA_HELP_EXAMPLES)]
     Schema {
         /// Which JSON Schema to print
@@ -243,8 +243,14 @@ pub(crate) struct ShowArgs {
 pub(crate) enum SchemaKind {
     /// Scenario files, for validation and completion in editors
     Scenario,
+    /// Facts files, likewise
+    Facts,
     /// The result.json written by `rollproof run`
     Result,
+    /// The result.json written by `rollproof prove`
+    Proof,
+    /// The result.json written by `rollproof compare`
+    Comparison,
 }
 
 /// Format of the result on stdout.

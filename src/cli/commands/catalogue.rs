@@ -263,9 +263,13 @@ fn print_alias_note(term: &str, name: &str, terminal: &Terminal) {
 }
 
 pub(crate) fn print_schema(schema_kind: SchemaKind, terminal: &mut Terminal) -> Result<Exit, Failure> {
+    let output = schemars::generate::SchemaSettings::default().for_serialize().into_generator();
     let schema = match schema_kind {
         SchemaKind::Scenario => schema::schema(),
         SchemaKind::Result => schemars::schema_for!(crate::Outcome).to_value(),
+        SchemaKind::Facts => crate::import::facts::schema::schema(),
+        SchemaKind::Proof => output.into_root_schema_for::<crate::Proof>().to_value(),
+        SchemaKind::Comparison => output.into_root_schema_for::<crate::Comparison>().to_value(),
     };
     terminal.print(&format!("{schema:#}\n"))?;
     Ok(Exit::Success)

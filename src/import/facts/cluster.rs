@@ -17,13 +17,13 @@ use crate::world::spec::pace::{NODE_TIME_RANGE, STOP_DELAY_RANGE};
 pub(in crate::import) const CLIENT_POOL: &str = "clients";
 
 // The limits of the same keys in a scenario.
-const MAX_NODES: u32 = 100_000;
-const MAX_ZONES: u32 = 100;
-const MAX_CONTROL_PLANE_NODES: u32 = 9; // Also limits etcd members, and the zones of both.
-const MAX_MILLICORES: u64 = 1_000_000;
-const MAX_MEMORY_MIB: u64 = 100_000_000;
-const MAX_PODS: u32 = 10_000;
-const MAX_PRICE: f64 = 1e9;
+pub(super) const MAX_NODES: u32 = 100_000;
+pub(super) const MAX_ZONES: u32 = 100;
+pub(super) const MAX_CONTROL_PLANE_NODES: u32 = 9; // Also limits etcd members, and the zones of both.
+pub(super) const MAX_MILLICORES: u64 = 1_000_000;
+pub(super) const MAX_MEMORY_MIB: u64 = 100_000_000;
+pub(super) const MAX_PODS: u32 = 10_000;
+pub(super) const MAX_PRICE: f64 = 1e9;
 
 /// The names of clouds, each with its managed service.
 const CLOUDS: [(&str, Provider); 5] = [

@@ -10,6 +10,7 @@ pub(super) mod cluster;
 mod needs;
 pub(super) mod parse;
 mod patterns;
+pub(crate) mod schema;
 mod settings;
 mod stores;
 pub(super) mod workloads;

@@ -14,18 +14,18 @@ use crate::world::spec::needs::NeedStep;
 use crate::world::spec::operator_keys::{self, REPLICATION_SETTINGS_SCHEMA};
 use crate::world::spec::role::WorkloadRole;
 
-const FACTS_SCHEMA_VERSION: u32 = 1;
+pub(super) const FACTS_SCHEMA_VERSION: u32 = 1;
 const FACTS: FileKind = FileKind {
     name: "a facts file",
     tables: &["workload", "accept", "objective", "invariant", "cluster", "pool"],
     help: "pass a TOML file as described in `rollproof guide facts`",
 };
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
-const UNLIMITED: &str = "any";
+pub(super) const UNLIMITED: &str = "any";
 
 /// The type of value that a key accepts in the facts file (user-supplied workload settings).
 #[derive(Clone, Copy, Debug)]
-enum SettingValueType {
+pub(super) enum SettingValueType {
     Choice(&'static [&'static str]),
     Role,
     Bool,
@@ -51,7 +51,7 @@ const COUNT_LIMIT_TYPE: SettingValueType =
     SettingValueType::OrUnlimited(&SettingValueType::Count { max: i64::MAX as u64 });
 const ON_SIGTERM_TYPE: SettingValueType = SettingValueType::Choice(&["exit", "close-idle", "drain", "ignore"]);
 
-const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
+pub(super) const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("role", SettingValueType::Role),
     ("start_up", SettingValueType::Distribution),
     ("on_sigterm", ON_SIGTERM_TYPE),
@@ -71,7 +71,7 @@ const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("native_sidecar", SettingValueType::Bool),
     ("max_unavailable", SettingValueType::Count { max: u32::MAX as u64 }),
 ];
-const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+pub(super) const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("needed", SettingValueType::Bool),
     ("probed", SettingValueType::Bool),
     ("start_up", SettingValueType::Distribution),
@@ -80,7 +80,7 @@ const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("pre_stop", DURATION_TYPE),
     ("has_sleep", SettingValueType::Bool),
 ];
-const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
+pub(super) const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("rps", SettingValueType::Rate),
     ("connections", SettingValueType::Choice(&["new", "keep-alive", "kept-alive"])),
     ("idempotent", SettingValueType::Bool),
@@ -103,7 +103,7 @@ const BALANCER_PRESETS: &[&str] = &[
     "haproxy",
     "generic",
 ];
-const BALANCER_KEY_TYPES: &[(&str, SettingValueType)] = &[
+pub(super) const BALANCER_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("preset", SettingValueType::Choice(BALANCER_PRESETS)),
     ("external_traffic_policy", SettingValueType::Choice(&["Cluster", "Local"])),
     ("interval", POSITIVE_DURATION_SETTING_TYPE),
@@ -123,7 +123,7 @@ const BALANCER_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("on_down", SettingValueType::Choice(&["keep", "cut"])),
     ("readiness_gate", SettingValueType::Bool),
 ];
-const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
+pub(super) const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
     ("max_lost", SettingValueType::OrUnlimited(&SettingValueType::Requests)),
     ("max_exposed", SettingValueType::OrUnlimited(&DURATION_TYPE)),
@@ -133,7 +133,7 @@ const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("laws", SettingValueType::Invariants),
 ];
 /// The keys that `[objective]` has, but `[objective.faults.N]` does not.
-const WHOLE_UPGRADE_OBJECTIVE_KEYS: &[(&str, SettingValueType)] = &[
+pub(super) const WHOLE_UPGRADE_OBJECTIVE_KEYS: &[(&str, SettingValueType)] = &[
     ("max_downtime", DURATION_TYPE),
     ("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE)),
     ("max_chance", SettingValueType::Ratio),

@@ -16,6 +16,7 @@ pub(in crate::prove) const TRUNCATED_PREFIX: &str = "singles-followed/";
 
 /// The result of validating two search shortcuts on sampled faults: skipping equivalent faults and stopping early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub struct ShortcutChecks {
     /// The size of the sample: fault injections that were simulated twice, once to the end of the upgrade and once only
     /// until the cluster had recovered.

@@ -57,6 +57,7 @@ impl SingleFaultSearch {
 /// How many fault injections were skipped because a similar one was run, and the results of a random sample of
 /// injections that was simulated in full to check that skipping misses no failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct SkippedInjections {
     /// The number of fault injections that were skipped because an equivalent one was run.

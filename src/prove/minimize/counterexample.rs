@@ -30,6 +30,7 @@ use crate::world::messages::fact::Fact;
 
 /// The smallest scenario found that reproduces a failure of the upgrade plan.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Counterexample {
     /// The TOML scenario that replays the run.
@@ -49,8 +50,10 @@ pub struct Counterexample {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub runbook: Option<RunbookLine>,
     /// The causal chain as indented lines, root cause first.
+    #[cfg_attr(feature = "cli", schemars(with = "Vec<String>"))]
     pub chain: Vec<ChainLine>,
     /// The trace events shortly before and after the violation.
+    #[cfg_attr(feature = "cli", schemars(with = "Vec<String>"))]
     pub transcript: Vec<ChainLine>,
     /// The minimization steps that were applied, one per line.
     pub shrunk: Vec<String>,
@@ -87,6 +90,7 @@ impl fmt::Display for Counterexample {
 
 /// A failing run of the original scenario, before minimization.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct OriginalFailure {
     /// The seed of the run.
     pub(crate) seed: u64,
@@ -95,6 +99,7 @@ pub(crate) struct OriginalFailure {
     /// The violation in one sentence.
     pub(crate) message: String,
     /// The causal chain as indented lines, root cause first.
+    #[cfg_attr(feature = "cli", schemars(with = "Vec<String>"))]
     pub(crate) chain: Vec<ChainLine>,
     /// The time at risk of dropping requests that the same faults cause without an upgrade, in seconds. `None` if it
     /// was not measured or never ends.

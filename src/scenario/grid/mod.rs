@@ -60,6 +60,7 @@ pub struct Grid {
 
 /// One dimension that a comparison varies, such as the strategy or one scenario key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Factor {
     /// What is varied: `variant`, `strategy`, or the path of a scenario key.

@@ -26,7 +26,7 @@ use crate::scenario::workload::webhook::WEBHOOK_TABLE;
 use crate::strategy::catalog::ALL as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
-keys! { pub(in crate::scenario) static ROOT_KEYS = [
+keys! { pub(crate) static ROOT_KEYS = [
     FORMAT = required("schema", Shape::Schema(|| json!({ "const": SCHEMA })))
         .about("Version of the scenario file format."),
     NAME = optional("name", Shape::Label).about("Scenario name; defaults to the file name."),

@@ -64,7 +64,7 @@ pub(crate) enum Shape {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TableKey<T = ()> {
     pub(crate) name: &'static str,
-    pub(super) shape: Shape,
+    pub(crate) shape: Shape,
     pub(super) about: Option<&'static str>,
     /// The default, as JSON.
     pub(super) default: Option<&'static str>,

@@ -14,6 +14,7 @@ use crate::search::remedies::scenario_index::ScenarioIndex;
 
 /// A problem that a static check found in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct StaticFinding {
     /// The name of the static check that found the problem.

@@ -6,6 +6,7 @@ use super::risk::{Chance, Risk, Risks};
 
 /// The result of comparing the flaws with `--max-chance`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Budget {
     /// The highest acceptable chance per upgrade.

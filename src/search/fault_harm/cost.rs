@@ -8,6 +8,7 @@ use crate::base::Span;
 
 /// The worst harm that a set of faults does to the whole cluster in runs without an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct NoUpgradeHarm {
     /// The longest time at risk of dropping requests in any run with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,
@@ -39,6 +40,7 @@ const NODE_LEASE_RENEW_PERIOD: Span = Span::secs(10);
 
 /// The time at risk of dropping requests that some fault kinds cause, both without and with the upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct FaultTimeAtRisk {
     /// The longest time at risk of dropping requests with these faults but no upgrade, in nanoseconds.
     pub exposed: u64,

@@ -8,6 +8,7 @@ const NO_FIX: &str = "none is known: the usual one was tested, and leaves this h
 
 /// A change to the scenario that addresses the cause of a flaw.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FlawFix {
     /// A human-readable description of the scenario change.

@@ -6,6 +6,7 @@ use crate::sim::result::outcome::Verdict;
 
 /// The verdict for one number of injected faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FaultCountVerdict {
     /// The number of injected faults.

@@ -15,6 +15,7 @@ use crate::world::spec::traffic::{ClientGroupSpec, Connections};
 
 /// One delay that contributes to the worst-case outage after a node failure.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct OutageDelay {
     /// The name of the delay, such as `cache sync`.

@@ -24,6 +24,7 @@ pub(crate) const DEFAULT_MTBF: Span = Span::mins(90 * 24 * 60);
 
 /// One mechanism by which faults do more harm during the upgrade than without it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Risk {
     /// A stable ID of the failure mechanism, such as `total-outage/web` or `unavoidable/node-power-off`.
@@ -84,6 +85,7 @@ pub struct Risk {
 
 /// An estimated probability per upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Chance {
     /// The point estimate of the probability.
@@ -96,6 +98,7 @@ pub struct Chance {
 
 /// A fault kind that does more harm during the upgrade than without it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct TriggeringFault {
     /// The fault kind. Several kinds in one run are joined by ` + `.
@@ -111,6 +114,7 @@ pub struct TriggeringFault {
 
 /// For how long during the upgrade a single fault would violate an invariant, summed over its possible targets.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct RiskWindow {
     /// The estimated number of seconds of the upgrade in which a fault would cause the violation.
@@ -127,6 +131,7 @@ pub struct RiskWindow {
 
 /// Among the runs that show a risk, the one in which the upgrade added the most harm to what the faults do alone.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct WorstFaultRun {
     /// The seed of the run.
@@ -159,6 +164,7 @@ pub struct WorstFaultRun {
 
 /// The flaws and residual risks that a proof found.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Risks {
     /// Harm from faults that a different upgrade plan could avoid. Any entry refutes the plan, unless `budget` accepts
@@ -190,6 +196,7 @@ pub struct Risks {
 
 /// How often faults occur.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum FailureRate {

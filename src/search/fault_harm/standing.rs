@@ -20,6 +20,7 @@ const INVARIANTS: [&str; 4] =
 
 /// An invariant that one kind of fault violates whether or not the cluster is being upgraded.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct StandingRisk {
     /// The name of the invariant.

@@ -36,6 +36,7 @@ pub(crate) enum HarmAvoidability {
 
 /// The metric on which a run is worse than the same faults without an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum HarmMetric {

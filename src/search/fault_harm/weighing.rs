@@ -15,6 +15,7 @@ pub(crate) const MIN_SEEDS: u64 = 1_000;
 
 /// The probability that an upgrade has a given number of faults, and its failure rate with that many faults.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FaultCountTerm {
     /// The number of faults during one upgrade.
@@ -27,6 +28,7 @@ pub struct FaultCountTerm {
 
 /// The probability that an upgrade fails under random faults.
 #[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct FailureProbability {
     /// The expected number of faults per hour.

@@ -6,6 +6,7 @@ use crate::sim::result::outcome::{Outcome, Verdict};
 
 /// A scenario's results over several seeds: how many failed, the requests lost, and the worst duration and cost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct SeedResults {
     /// The number of seeds that were simulated.

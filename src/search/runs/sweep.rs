@@ -8,6 +8,7 @@ use crate::sim::result::outcome::{Outcome, UpgradeResult};
 
 /// Histograms of the results of many runs. Runs are counted by value, so the size does not grow with their number.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct SeedHistograms {
     /// Histogram of runs by their number of lost requests, rounded down to three significant digits.
     pub lost: BTreeMap<u64, u64>,

@@ -22,6 +22,7 @@ use crate::world::spec::Spec;
 
 /// Totals over a set of simulation runs, such as the number of failing runs and the most requests lost.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct RunTotals {
     /// The number of simulation runs.
@@ -62,6 +63,7 @@ pub struct RunTotals {
 
 /// The number of simulation runs, and how many of them show the upgrade plan to be unsafe.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Counts {
     /// The number of simulation runs.
@@ -72,6 +74,7 @@ pub struct Counts {
 
 /// A run that shows the upgrade plan to be unsafe.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct RefutingRun {
     /// The random seed that reproduces this failing simulation run.
     pub seed: u64,

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The counts of one run, or their medians. A session is a stream of a client group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub(crate) struct Disruption {
     /// The tasks that the upgrade killed, even if their finding is accepted.

@@ -1,8 +1,8 @@
-//! The published JSON Schema of a run's result accepts real results and rejects malformed ones.
+//! The published JSON Schemas of results accept real results and reject malformed ones.
 
 use serde_json::Value as Json;
 
-use crate::{run_and_parse_json, shipped_run_result};
+use crate::{run_and_parse_json, schema_errors, shipped_run_result};
 
 fn result_schema_json() -> Json {
     run_and_parse_json(&["schema", "result"])
@@ -40,4 +40,24 @@ fn schema_rejects_missing_keys_and_invalid_values() {
     wrong = sound;
     wrong["requests"]["sent"] = (-1).into();
     assert!(!schema.is_valid(&wrong));
+}
+
+#[test]
+fn proofs_and_comparisons_conform_to_their_schemas() {
+    for (kind, command) in [
+        ("proof", "prove book-ch18 --faults 0 --bound 0.2"),
+        ("proof", "prove book-ch18 --kinds etcd-member-stop --bound 0.2"),
+        ("proof", "prove stuck-pdb --faults 0 --bound 0.2"),
+        ("proof", "prove shop --to 1.36 --strategy eks --kinds pod-delete --bound 0.5"),
+        ("comparison", "compare book-ch18 --vary app.web.pre_stop=0s,10s --seeds 4"),
+        ("comparison", "compare book-ch18 --vary app.web.pre_stop=0s..20s --seeds 4"),
+        ("comparison", "compare stuck-pdb --vary app.web.grace=30s,60s --advise --seeds 4"),
+        ("comparison", "compare book-ch18 --vary app.web.replicas=2,3 --faults 1 --kinds pod-delete --seeds 4"),
+    ] {
+        let arguments: Vec<&str> = command.split(' ').chain(["--no-out", "-o", "json"]).collect();
+        let mut result = run_and_parse_json(&arguments);
+        assert_eq!(schema_errors(kind, &result), [""; 0], "{command}");
+        result["verdict"] = "perhaps".into();
+        assert!(!schema_errors(kind, &result).is_empty(), "{command}");
+    }
 }
