@@ -6,24 +6,26 @@
 
 mod lookup;
 pub(crate) mod settle;
+mod simulated;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use self::settle::{PAUSE_COMMENT, Pause};
+use self::simulated::SimulatedRunbook;
 use crate::base::{Collect, Span, debug_as_display};
 use crate::config::encoding::without_bom;
 use crate::import::runbook::changes::Planner;
 use crate::scenario::commands::loaded::LoadedRunbook;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
-use crate::sim::drivers::runbook::{Checkpoint, ClusterStatus, simulate_runbook_commands};
+use crate::sim::drivers::runbook::{Checkpoint, ClusterStatus};
 use crate::sim::result::commands::CommandResult;
-use crate::sim::simulation::{RunError, RunOptions};
+use crate::sim::simulation::RunError;
 use crate::strategy::runbook::objects::{ObjectUse, Objects};
 use crate::strategy::runbook::syntax::redact::without_private_values;
 use crate::strategy::runbook::syntax::typed::{Typed, statement_ranges};
-use crate::strategy::runbook::syntax::{MAX_RUNBOOK_BYTES, Runbook, RunbookStep};
+use crate::strategy::runbook::syntax::{MAX_RUNBOOK_BYTES, Runbook};
 
 /// The comment at the top of a script that is saved from an interactive `rollproof shell` session.
 pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
@@ -87,6 +89,8 @@ pub struct SessionReply {
     pub(crate) exit_statuses: Vec<Option<u8>>,
     /// Whether some of `commands` were taken back, because a change in the same statement did not run.
     pub(crate) is_taken_back: bool,
+    /// Whether the input failed, and the runbook has nothing of it.
+    pub(crate) is_dropped: bool,
     /// The pause before the commands.
     pub(crate) pause: Option<Pause>,
 }
@@ -116,18 +120,6 @@ pub enum SessionError {
 }
 
 debug_as_display!(SessionError);
-
-/// The result of simulating a script of upgrade commands. The simulation stops as soon as the last command returns or
-/// hangs, without waiting for the cluster to settle.
-struct SimulatedRunbook {
-    loaded: LoadedRunbook,
-    planner: Planner,
-    commands: Vec<CommandResult>,
-    status: ClusterStatus,
-    /// The index of the first step that the session does not have yet.
-    first: usize,
-    timed_out: bool,
-}
 
 impl Session {
     /// The simulated time after which a command returns if it would otherwise wait forever.
@@ -223,6 +215,7 @@ impl Session {
             timed_out: false,
             status,
             is_taken_back: false,
+            is_dropped: false,
             pause,
         };
         let entries = self.runbook_entries.len();
@@ -232,6 +225,7 @@ impl Session {
             }
         }
         let entry = self.runbook_entries.split_off(entries).concat();
+        reply.is_dropped = entry.is_empty() && reply.commands.iter().any(|command| command.exit_code != Some(0));
         self.runbook_entries.extend((!entry.is_empty()).then_some(entry));
         Ok(reply)
     }
@@ -367,12 +361,14 @@ impl Session {
         undone
     }
 
-    /// Like [`Session::undo`], but goes on past commands that only looked at the cluster.
+    /// Like [`Session::undo`], but goes on past commands that only looked at the cluster, and keeps comments.
     pub(crate) fn undo_change(&mut self) -> Option<String> {
         let mut undone = Vec::new();
         let whole = Arc::clone(&self.kept.runbook);
         let mut end = whole.steps.len();
-        while let Some(entry) = self.runbook_entries.pop() {
+        while let Some(mut entry) = self.runbook_entries.pop() {
+            let comments = entry.split_off(end_of_commands(&entry));
+            self.runbook_entries.last_mut().unwrap_or(&mut self.runbook_header).push_str(&comments);
             undone.insert(0, entry);
             let start = self.parse(&self.runbook()).steps.len();
             let own = whole.steps.get(start..end).unwrap_or_default();
@@ -414,6 +410,11 @@ impl Session {
             self.kept.planner.prepare_with(scenario, ObjectUse::Outline)?;
         }
         Ok(self.kept.planner.objects())
+    }
+
+    /// The text that the commands so far have written to a file, which exists only in the session.
+    pub(crate) fn written_file(&self, name: &str) -> Option<&str> {
+        self.kept.planner.workspace().written_file(name.as_ref())
     }
 
     /// The commands so far, as a runbook.
@@ -492,6 +493,14 @@ impl Session {
     }
 }
 
+/// The offset after the line on which the last command of `entry` ends. An entry without one counts as a whole.
+fn end_of_commands(entry: &str) -> usize {
+    let last = statement_ranges(entry).unwrap_or_default().pop();
+    let Some(end) = last.map(|statement| statement.end.saturating_sub(1)) else { return entry.len() };
+    let newline = entry.bytes().skip(end).position(|byte| byte == b'\n');
+    newline.map_or(entry.len(), |offset| end + offset + 1)
+}
+
 fn reject_background_jobs(scenario: &Scenario) -> Result<(), SessionError> {
     let has_job = scenario.runbook().is_some_and(|runbook| runbook.has_background_job());
     if has_job { Err(SessionError::Background) } else { Ok(()) }
@@ -508,75 +517,4 @@ fn exit_status(command: &CommandResult, runbook: &Runbook) -> Option<u8> {
 
 fn is_stopped_loop(command: &CommandResult) -> bool {
     command.exit_code == Some(Runbook::LOOP_TIMEOUT_EXIT_CODE)
-}
-
-impl SimulatedRunbook {
-    fn new(
-        loaded: LoadedRunbook,
-        planner: Planner,
-        seed: u64,
-        checkpoint: &mut Checkpoint,
-        stop: &AtomicBool,
-    ) -> Result<SimulatedRunbook, SessionError> {
-        let (commands, status) = simulate_runbook_commands(&loaded, seed, checkpoint, RunOptions::cancellable(stop))?;
-        Ok(SimulatedRunbook { loaded, planner, commands, status, first: 0, timed_out: false })
-    }
-
-    fn steps(&self) -> &[Arc<RunbookStep>] {
-        &self.loaded.runbook.steps
-    }
-
-    fn new_commands(&self) -> impl Iterator<Item = &CommandResult> {
-        self.commands.iter().filter(|command| command.step >= self.first)
-    }
-
-    /// Whether a change failed without an effect.
-    fn is_rejected(&self, command: &CommandResult) -> bool {
-        let step = &self.steps()[command.step];
-        step.is_prepared() && step.repeat.is_none() && command.exit_code != Some(0) && !command.has_effect
-    }
-
-    /// How many of the new commands changed something, or waited.
-    fn count_actions(&self) -> usize {
-        let simulated = self.new_commands().filter(|command| !command.is_fatal && !self.is_rejected(command));
-        simulated.filter(|command| !self.steps()[command.step].is_read_only()).count()
-    }
-
-    fn can_be_kept(&self) -> bool {
-        let is_void = self.steps().len() > self.first && self.new_commands().all(|command| self.is_rejected(command));
-        self.failed_or_hung_command().is_none() && !is_void && !self.skips_change()
-    }
-
-    /// Whether later results would assume a new change that did not take place.
-    fn skips_change(&self) -> bool {
-        let done = self.new_commands().filter(|command| command.exit_code == Some(0) || command.has_effect);
-        let done = done.map(|command| command.step).collect_vec();
-        let prepared = self.steps().iter().enumerate().filter(|(_, step)| step.is_prepared());
-        prepared.enumerate().any(|(slot, (at, _))| {
-            // A command such as `kubectl scale` is planned only once another one needs the objects.
-            let has_effect = self.loaded.prepared.steps.get(slot).is_none_or(|step| step.has_effect);
-            at >= self.first && has_effect && done.binary_search(&at).is_err()
-        })
-    }
-
-    /// The command that kept the runbook from reaching its end, because it failed or never returned.
-    fn failed_or_hung_command(&self) -> Option<&CommandResult> {
-        let last = self.commands.last()?;
-        let is_tolerated =
-            last.exit_code.is_some() && !last.is_fatal && self.steps()[last.step].next_step_on_failure.is_some();
-        (last.exit_code != Some(0) && !is_tolerated).then_some(last)
-    }
-
-    /// If a new command would wait forever, or watches for too long, returns the byte offset in the runbook at which to
-    /// insert its timeout flag, and the flag's name.
-    fn missing_timeout_flag(&self) -> Option<(usize, &'static str)> {
-        let endless = self.new_commands().find(|command| {
-            let step = &self.steps()[command.step];
-            let is_limited =
-                !step.action.is_watch() || step.action.timeout_flag().is_some_and(|it| step.text.contains(it));
-            command.end_s.is_none_or(|end_s| !is_limited && end_s - command.start_s > Session::TIMEOUT.as_secs_f64())
-        })?;
-        let step = &self.steps()[endless.step];
-        Some((step.end_offset, step.action.timeout_flag()?))
-    }
 }

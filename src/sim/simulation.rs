@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::base::{IdVec, Name, Ratio, Span, Time, debug_as_display};
+use crate::base::{Ratio, Span, Time, debug_as_display};
 use crate::engine::dist::Dist;
 use crate::observe::ObservedEvent;
-use crate::observe::digest::{Digest, StableNames};
+use crate::observe::digest::Digest;
 use crate::observe::figures::RunStatistics;
 use crate::observe::figures::harm::{RunState, WorkloadImpactTracker};
 use crate::observe::figures::identities::StatefulIdentities;
@@ -21,19 +21,19 @@ use crate::sim::parts::cutover::CutoverLosses;
 use crate::sim::parts::faults::FaultInjector;
 use crate::sim::parts::monitors::Monitors;
 use crate::sim::parts::record::{self, TraceRecorder};
+use crate::sim::parts::stable_names::ObjectNameHashes;
 use crate::sim::readings::blocker::append_root_causes;
 use crate::sim::readings::pre_upgrade_problems;
 use crate::strategy::manual::none::NONE;
 use crate::strategy::runbook::run::RunbookRun;
 use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
-use crate::world::ids::{ActorId, AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
+use crate::world::ids::ActorId;
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
 use crate::world::spec::app::{AppSpec, PdbSpec};
 use crate::world::spec::cluster::{MachineSpec, NodeGroupSpec};
-use crate::world::spec::traffic::ClientGroupSpec;
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
 const MAX_EVENTS_PER_INSTANT: u64 = 1_000_000;
@@ -177,41 +177,6 @@ pub struct Simulation {
     events_at_instant: (Time, u64),
 }
 
-/// Precomputed hashes of the scenario's object names, for the digest (the hash of a run's trace events).
-#[derive(Clone, Debug)]
-struct ObjectNameHashes {
-    apps: IdVec<AppId, Name>,
-    groups: IdVec<GroupId, Name>,
-    pools: IdVec<PoolId, Name>,
-    probes: IdVec<ProbeId, Name>,
-}
-
-struct StableNamesForTraceHash<'a> {
-    world: &'a World,
-    hashes: &'a ObjectNameHashes,
-}
-
-impl StableNames for StableNamesForTraceHash<'_> {
-    fn pod(&self, pod: PodId) -> Name {
-        self.world.store().pods().name(pod)
-    }
-    fn node(&self, node: NodeId) -> Name {
-        self.world.cloud().name(node)
-    }
-    fn app(&self, app: AppId) -> Name {
-        self.hashes.apps[app]
-    }
-    fn group(&self, group: GroupId) -> Name {
-        self.hashes.groups[group]
-    }
-    fn pool(&self, pool: PoolId) -> Name {
-        self.hashes.pools[pool]
-    }
-    fn probe(&self, probe: ProbeId) -> Name {
-        self.hashes.probes[probe]
-    }
-}
-
 impl Simulation {
     /// Creates a run at time zero.
     ///
@@ -230,13 +195,6 @@ impl Simulation {
             spec.apps.ids().map(|app| pre_upgrade_problems::ready_pod_count(world.store(), app)),
         );
         figures.identities = StatefulIdentities::begin(world.store(), &spec);
-        let group = |group: &ClientGroupSpec| Name::new(&spec.apps[group.app].name).with(Name::new(&group.name));
-        let names = ObjectNameHashes {
-            apps: spec.apps.iter().map(|app| Name::new(&app.name)).collect(),
-            groups: spec.groups.iter().map(group).collect(),
-            pools: spec.pools.iter().map(|pool| Name::new(&pool.name)).collect(),
-            probes: spec.probes.iter().map(|probe| Name::new(&probe.name)).collect(),
-        };
         let mut simulation = Simulation {
             pdb_requirements: pdb_demands(&spec, scenario.runbook().is_some()),
             revisions_seen: 0,
@@ -258,7 +216,7 @@ impl Simulation {
             digest: Digest::default(),
             totals_only: false,
             is_sequel: false,
-            name_hashes: Arc::new(names),
+            name_hashes: Arc::new(ObjectNameHashes::new(&spec)),
             event_count: 0,
             seed,
             events_at_instant: (Time::ZERO, 0),
@@ -480,7 +438,7 @@ impl Simulation {
         let is_recorded = self.recorder.is_some() && !record::is_omitted_sync(&facts, &self.world);
         for (index, fact) in facts.iter().enumerate() {
             let observed = ObservedEvent { at: now, event, fact: *fact };
-            self.digest.observe(&observed, &StableNamesForTraceHash { world: &self.world, hashes: &self.name_hashes });
+            self.digest.observe(&observed, &self.name_hashes.in_world(&self.world));
             self.self_checks.observe(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.observe(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {

@@ -94,6 +94,10 @@ impl Workspace {
         Ok(Reply { output: shown, ..reply })
     }
 
+    pub(crate) fn written_file(&self, path: &Path) -> Option<&str> {
+        self.written.get(path).map(|text| &**text)
+    }
+
     /// What `steps` would read from disk if they ran next. `None` if they name a file that cannot be read.
     pub(crate) fn disk_reads(&self, steps: &[Arc<RunbookStep>]) -> Option<Files> {
         let mut files = self.clone();

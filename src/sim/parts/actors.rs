@@ -402,26 +402,36 @@ impl ToolAndControllerRunners {
             world.order(actor, runner.client, number, command);
         }
         if let Some(ended) = orders.ended.take() {
-            // Check that all nodes reached the target version only now, after the upgrade tool's last commands above,
-            // because those commands may remove outdated nodes.
-            let is_checked = actor_index == 0 && self.must_reach_target_version;
-            let retired = runner.actor.as_runbook().map_or(&[][..], RunbookRun::retired_pools);
-            let ended = match ended {
-                Ok(()) if is_checked => end_state::check_all_nodes_upgraded(world, retired),
-                unchecked => unchecked,
-            };
-            let cordoned = self.cordoned.as_ref().filter(|_| actor_index == 0);
-            let ended = ended.and_then(|()| cordoned.map_or(Ok(()), |it| end_state::check_uncordoned(it, world)));
-            world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
-            if actor_index == 0 && ended.is_err() {
-                self.failure = Some(find_causes(&self.setbacks, world));
-            }
-            (runner.result, runner.ended_at) = (Some(ended), Some(world.now()));
+            self.end_actor(actor_index, ended, end_of_facts, world);
         }
         self.reset_wakeup_timer(actor_index, world);
         if let Some((log, signals)) = self.rollback.as_mut().zip(signals) {
             log.update(signals, world);
         }
+    }
+
+    /// Records how an actor has ended, as the fact at `fact_index`. This must follow its last commands, because they
+    /// may remove outdated nodes.
+    fn end_actor(&mut self, actor_index: usize, ended: Result<(), String>, fact_index: usize, world: &mut World) {
+        let is_tool = actor_index == 0;
+        let ended = if is_tool { ended.and_then(|()| self.check_end_state(world)) } else { ended };
+        let actor = ActorId::from_index(actor_index);
+        world.effects().facts.insert(fact_index, Fact::PlanEnded { actor, completed: ended.is_ok() });
+        if is_tool && ended.is_err() {
+            self.failure = Some(find_causes(&self.setbacks, world));
+        }
+        let runner = &mut self.runners[actor_index];
+        runner.result = Some(ended);
+        runner.ended_at = Some(world.now());
+    }
+
+    /// Checks what a tool that reports success has left behind.
+    fn check_end_state(&self, world: &World) -> Result<(), String> {
+        if self.must_reach_target_version {
+            let retired = self.runners[0].actor.as_runbook().map_or(&[][..], RunbookRun::retired_pools);
+            end_state::check_all_nodes_upgraded(world, retired)?;
+        }
+        self.cordoned.as_ref().map_or(Ok(()), |cordoned| end_state::check_uncordoned(cordoned, world))
     }
 }
 

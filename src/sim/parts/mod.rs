@@ -8,3 +8,4 @@ pub(super) mod node_positions;
 mod progress;
 pub(super) mod record;
 pub(super) mod rollback_log;
+pub(super) mod stable_names;

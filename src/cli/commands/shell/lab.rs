@@ -196,6 +196,23 @@ impl Shell<'_> {
         self.start(&cluster)
     }
 
+    /// The lab's files, other than its runbook, to which the session's commands have written.
+    pub(super) fn written_lab_files(&self) -> FileSet {
+        let names = self.lab.iter().flat_map(|lab| lab.definition.starting_files.keys());
+        let names = names.filter(|name| *name != RUNBOOK_FILE);
+        names.filter_map(|name| Some((name.clone(), self.session.written_file(name)?.to_owned()))).collect_map()
+    }
+
+    /// Says that a command has changed only the session's copy of a lab's file. The playground changes the file.
+    pub(super) fn report_written_files(&mut self, before: &FileSet) -> Result<(), Failure> {
+        for (name, text) in self.written_lab_files() {
+            if !self.options.is_step() && before.get(&name) != Some(&text) {
+                self.print(&format!("({name} changed only in this shell; `check` reads the file on disk)"))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Says once after each edit that the simulated cluster no longer matches the student's files.
     pub(super) fn report_changed_files(&mut self) -> Result<(), Failure> {
         let Some(lab) = &mut self.lab else { return Ok(()) };

@@ -49,6 +49,8 @@ const HTML_REPLAY_FILE: &str = "replay.html";
 const UNSAVED_RUNBOOK_NAME: &str = "shell";
 /// The ANSI sequences that move the cursor to the top left corner and erase the screen.
 const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
+const NOTHING_TO_UNDO: &str =
+    "That command failed, and was not saved. Type `undo` again to take back the one\nbefore it.";
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct InteractiveShellOptions {
@@ -124,8 +126,18 @@ fn run_interactive_shell(
 ) -> Result<Exit, Failure> {
     let session = new_session(cluster, options.seed);
     let input = CommandReader::open()?;
-    let (file, runbooks, replays, last_saved_runbook) = Default::default();
-    let mut shell = Shell { session, lab, options, file, runbooks, replays, last_saved_runbook, input, terminal };
+    let mut shell = Shell {
+        session,
+        lab,
+        options,
+        file: None,
+        runbooks: SessionFiles::default(),
+        replays: SessionFiles::default(),
+        last_saved_runbook: String::new(),
+        has_dropped_command: false,
+        input,
+        terminal,
+    };
     #[cfg(feature = "playground")]
     if let Some(dir) = &options.step {
         return shell.step(dir);
@@ -164,6 +176,8 @@ struct Shell<'s> {
     replays: SessionFiles,
     /// The runbook text at the last load, save or unsaved-changes warning. Used to detect unsaved commands.
     last_saved_runbook: String,
+    /// Whether the last command failed, and was not added to the session.
+    has_dropped_command: bool,
     input: CommandReader,
     terminal: &'s mut Terminal,
 }
@@ -282,8 +296,10 @@ impl Shell<'_> {
     fn execute(&mut self, command: &str) -> Result<ControlFlow<()>, Failure> {
         let (name, rest) = command.trim().split_once(char::is_whitespace).unwrap_or((command.trim(), ""));
         let rest = rest.trim();
+        let follows_dropped = !name.is_empty() && std::mem::take(&mut self.has_dropped_command);
         match (name, rest) {
             ("", _) => {}
+            ("undo", "") if follows_dropped => self.print(NOTHING_TO_UNDO)?,
             ("clear", "") if self.reads_commands_from_pipe() || self.options.is_json => {}
             ("clear", "") => self.terminal.print(CLEAR_SCREEN)?,
             ("check", "") | ("rollproof", "lab check") => self.check()?,
@@ -318,8 +334,11 @@ impl Shell<'_> {
         if let Some(request) = EditRequest::parse(command) {
             return self.edit(&request);
         }
-        let reply = self.simulate_command(command)?;
-        self.print_reply(&reply)
+        let written = self.written_lab_files();
+        let reply = self.simulate_command(command);
+        self.has_dropped_command = reply.as_ref().ok().is_none_or(|reply| reply.is_dropped);
+        self.print_reply(&reply?)?;
+        self.report_written_files(&written)
     }
 
     fn simulate_command(&mut self, command: &str) -> Result<SessionReply, Failure> {

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::api::json;
 use crate::api::session::Session;
+use crate::lab::definition::FileSet;
 use crate::report::replay;
 use crate::sim::simulation::RunOptions;
 use crate::strategy::runbook::syntax::typed::Closing;
@@ -28,14 +29,15 @@ const COMMANDS_FILE: &str = "commands.sh";
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Request {
-    Command(String),
+    Command {
+        text: String,
+        /// The last reply's `is_dropped`.
+        follows_dropped: bool,
+    },
     /// The start of a line.
     Complete(String),
     /// The output of a `rollproof` command, and the words of each command that it is piped through.
-    Filter {
-        text: String,
-        stages: Vec<Vec<String>>,
-    },
+    Filter { text: String, stages: Vec<Vec<String>> },
 }
 
 #[derive(Default, Serialize)]
@@ -44,6 +46,10 @@ struct Reply {
     is_incomplete: bool,
     /// The page need not ask again before a line contains this.
     closing: Option<String>,
+    /// Whether the command failed, and was not saved.
+    is_dropped: bool,
+    /// The lab's files to which the command wrote. The page edits them, and the command is not saved.
+    written: FileSet,
     /// The lines that the requested one can become.
     completions: Vec<String>,
     /// The node of the open `ssh` session.
@@ -58,7 +64,7 @@ impl Shell<'_> {
     pub(super) fn step(&mut self, dir: &Path) -> Result<Exit, Failure> {
         let request: Request = serde_json::from_reader(io::stdin()).map_err(|error| stdin_read_failure(&error))?;
         std::fs::create_dir_all(dir).map_err(|error| Failure::from_output_write_error(dir, &error))?;
-        if let Request::Command(command) = &request
+        if let Request::Command { text: command, .. } = &request
             && !Session::is_complete(command)
         {
             let closing = Closing::awaited_by(command).map(|closing| closing.0);
@@ -89,8 +95,10 @@ impl Shell<'_> {
                 self.print_filtered(&text, &stages)?;
                 Reply::default()
             }
-            Request::Command(command) => {
-                if let Err(failure) = self.execute(&command) {
+            Request::Command { text, follows_dropped } => {
+                self.has_dropped_command = follows_dropped;
+                let earlier = self.written_lab_files();
+                if let Err(failure) = self.execute(&text) {
                     self.terminal.print_stderr(failure.to_string().trim_end());
                     exit = failure.exit_code();
                 }
@@ -98,10 +106,12 @@ impl Shell<'_> {
                     let name = path.display();
                     self.print(&format!("({name} does not run to its end, so this cluster started without it)"))?;
                 }
-                self.view()?
+                let mut written = self.written_lab_files();
+                written.retain(|name, text| earlier.get(name) != Some(text));
+                Reply { is_dropped: self.has_dropped_command, written, ..self.view()? }
             }
         };
-        if self.session.runbook() != before {
+        if self.session.runbook() != before && reply.written.is_empty() {
             write_user_file(&file, &self.session.runbook())?;
         }
         write_user_file(&dir.join(REPLY_FILE), &json::render(&reply))?;
