@@ -61,6 +61,30 @@ pub(crate) struct Lapse {
 }
 
 impl Lapse {
+    /// The state that a limit on each node or pod forbids, and the side on which the measure shows it. `None` if the
+    /// measure has no value for a single one.
+    pub(crate) const fn of(measure: Measure) -> Option<Lapse> {
+        let (kind, status, side) = match measure {
+            Measure::ReadyPods => (MemberKind::Pod, Status::Unready, Side::Min),
+            Measure::ServingPods => (MemberKind::Pod, Status::NotServing, Side::Min),
+            Measure::UnavailablePods => (MemberKind::Pod, Status::Unready, Side::Max),
+            Measure::PendingPods => (MemberKind::Pod, Status::Pending, Side::Max),
+            Measure::ReadyNodes => (MemberKind::Node, Status::Unready, Side::Min),
+            Measure::CordonedNodes => (MemberKind::Node, Status::Cordoned, Side::Max),
+            Measure::UnreadyNodes => (MemberKind::Node, Status::Unready, Side::Max),
+            Measure::PodsPerNode
+            | Measure::PodMoves
+            | Measure::ReplicaMoves
+            | Measure::KilledTasks
+            | Measure::LeaderChanges
+            | Measure::CordonedZones
+            | Measure::ExtraNodes
+            | Measure::EtcdMembersUp
+            | Measure::EtcdLeaderChanges => return None,
+        };
+        Some(Lapse { kind, status, side })
+    }
+
     /// The value of an object that is in the state, or is not.
     pub(crate) const fn value(self, has_lapsed: bool) -> u32 {
         match self.side {

@@ -3,6 +3,7 @@
 use super::directory::{Directory, UnknownName};
 use super::limit::LimitSet;
 use super::measure::{Measure, Scope, Subject};
+use super::members::Member;
 use super::view::View;
 use crate::base::words::{format_duration, listed};
 use crate::base::{Collect, Span, VecSet, Version};
@@ -58,7 +59,7 @@ pub(super) enum Lookup {
     Figure(&'static str, i64),
     ApiServer(Version),
     /// How long a node or pod has been in a state, by the name of its accessor.
-    Age(&'static str, Span),
+    Age(Member, &'static str, Span),
 }
 
 /// Of the nodes or pods that a condition has read, those that most likely decided it.
@@ -153,7 +154,7 @@ impl Reads {
     /// The values as a clause. Empty if there are none.
     pub(super) fn describe(&self, view: View<'_>, directory: &Directory) -> String {
         let first = self.values.len().saturating_sub(MAX_QUOTED_VALUES);
-        let mut clauses = self.values[first..].iter().map(|lookup| lookup.describe(directory)).collect_vec();
+        let mut clauses = self.values[first..].iter().map(|lookup| lookup.describe(view, directory)).collect_vec();
         clauses.dedup();
         let mut objects = self.pods.iter().map(|pod| describe_pod(pod, view)).collect_vec();
         objects.extend(self.nodes.iter().map(|node| describe_node(node, view, directory)));
@@ -165,13 +166,15 @@ impl Reads {
 }
 
 impl Lookup {
-    fn describe(self, directory: &Directory) -> String {
+    fn describe(self, view: View<'_>, directory: &Directory) -> String {
         match self {
             Lookup::Measure(measure, subject, value) => {
                 format!("{} had {}", directory.title(subject.target), directory.phrase(measure, subject, value))
             }
             Lookup::Figure(name, value) => format!("{name}() was {value}"),
-            Lookup::Age(name, age) => format!("{name}() was {}", format_duration(age.as_secs_f64())),
+            Lookup::Age(member, name, age) => {
+                format!("{name}() of {} was {}", member.name(view), format_duration(age.as_secs_f64()))
+            }
             Lookup::ApiServer(version) => format!("an API server ran {version}"),
         }
     }

@@ -1,7 +1,5 @@
 //! The numbers that an invariant can limit, and the objects that have them.
 
-use super::limit::{Lapse, Side};
-use super::members::{MemberKind, Status};
 use crate::base::words::counted;
 use crate::world::ids::{AppId, PoolId, ZoneId};
 use crate::world::spec::Spec;
@@ -141,30 +139,6 @@ impl Measure {
 
     pub(crate) const fn counts_available_pods(self) -> bool {
         matches!(self, Measure::ReadyPods | Measure::ServingPods | Measure::UnavailablePods)
-    }
-
-    /// The state that a limit on each node or pod forbids, and the side on which the measure shows it. `None` if the
-    /// measure has no value for a single one.
-    pub(crate) const fn lapse(self) -> Option<Lapse> {
-        let (kind, status, side) = match self {
-            Measure::ReadyPods => (MemberKind::Pod, Status::Unready, Side::Min),
-            Measure::ServingPods => (MemberKind::Pod, Status::NotServing, Side::Min),
-            Measure::UnavailablePods => (MemberKind::Pod, Status::Unready, Side::Max),
-            Measure::PendingPods => (MemberKind::Pod, Status::Pending, Side::Max),
-            Measure::ReadyNodes => (MemberKind::Node, Status::Unready, Side::Min),
-            Measure::CordonedNodes => (MemberKind::Node, Status::Cordoned, Side::Max),
-            Measure::UnreadyNodes => (MemberKind::Node, Status::Unready, Side::Max),
-            Measure::PodsPerNode
-            | Measure::PodMoves
-            | Measure::ReplicaMoves
-            | Measure::KilledTasks
-            | Measure::LeaderChanges
-            | Measure::CordonedZones
-            | Measure::ExtraNodes
-            | Measure::EtcdMembersUp
-            | Measure::EtcdLeaderChanges => return None,
-        };
-        Some(Lapse { kind, status, side })
     }
 
     /// Whether a limit can be a percentage.

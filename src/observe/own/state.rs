@@ -176,7 +176,7 @@ impl<'a> ClusterState<'a> {
         let onset = self.ages.onset(member, status)?;
         let age = self.time.since(onset.at());
         self.note(|lookups| {
-            lookups.reads.values.push(Lookup::Age(accessor, age));
+            lookups.reads.values.push(Lookup::Age(member, accessor, age));
             lookups.reads.has_clock = true;
             lookups.reads.has_transient_age |= status.is_transient();
             lookups.reads.onset = onset.0;

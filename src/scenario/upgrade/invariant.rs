@@ -161,7 +161,7 @@ impl Parser<'_> {
 
     /// What a limit forbids each node or pod. A single one counts as 0 or 1, so only one bound tests anything.
     fn lapse(&self, limit: &Limit, kind: MemberKind, place: InputLocation) -> Option<Lapse> {
-        let lapse_of = |measure: Measure| measure.lapse().filter(|lapse| lapse.kind == kind);
+        let lapse_of = |measure: Measure| Lapse::of(measure).filter(|lapse| lapse.kind == kind);
         let noun = kind.noun();
         let Some(lapse) = lapse_of(limit.measure) else {
             let fitting = Measure::ALL.into_iter().filter(|measure| lapse_of(*measure).is_some());

@@ -73,6 +73,11 @@ rules! {
         source: "kubernetes pkg/scheduler/framework/preemption/preemption.go",
         remedy: Fix::Workload(|index, app| index.preemption_remedy(app)),
     }
+    StaleSnapshot "stale-snapshot" Violation {
+        explanation: "etcd is restored from a snapshot that is older than the pods, so they are stopped and replaced.",
+        fix: "save another snapshot after the drains, and restore the newest",
+        source: "Kubernetes documentation, Operating etcd clusters for Kubernetes",
+    }
     QueueForced "drain-queue-forced" Violation {
         explanation: "Parallel drains queue for one PodDisruptionBudget, and one deletes a pod before its turn.",
         fix: "upgrade fewer nodes at a time in the workload's node pool",

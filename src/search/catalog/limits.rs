@@ -59,9 +59,9 @@ rules! {
         source: GUIDE,
         remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
     }
-    SlowNode "slow-node" Violation {
+    NodeRecoveryLimit "node-recovery-limit" Violation {
         explanation: "One node stays cordoned or unready for longer than an invariant allows.",
-        fix: "shorten its drain and the time until it is back in service, or allow more time",
+        fix: "shorten the drain, restart or repair that keeps it out of service, or allow more time",
         source: GUIDE,
     }
     NodeLimit "node-limit" Violation {
@@ -118,7 +118,7 @@ pub(in crate::search) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>)
         Measure::PendingPods => RootCause::BriefPending,
         Measure::PodsPerNode => RootCause::SpreadLimit,
         Measure::ReadyNodes | Measure::CordonedNodes | Measure::UnreadyNodes if is_timed && limit.lapse.is_some() => {
-            RootCause::SlowNode
+            RootCause::NodeRecoveryLimit
         }
         Measure::ReadyNodes if limit.side == Side::Min => RootCause::CapacityLimit,
         Measure::ReadyNodes

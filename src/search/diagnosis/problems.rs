@@ -181,7 +181,8 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome, blame: &Blame<'_>) -> 
             Some(cause) => problems.push(DiagnosedProblem::for_workload(app, Severity::Blocks, vec![cause], evidence)),
             None => {
                 problems.extend(traffic);
-                problems.extend((is_bypassed && !is_covered).then(|| pdb_violation(index, blame, app, evidence)));
+                problems
+                    .extend((is_bypassed && !is_covered).then(|| pdb_violation(index, outcome, blame, app, evidence)));
             }
         }
     }
@@ -242,15 +243,27 @@ fn merge_webhook_rejections(problems: &mut Vec<DiagnosedProblem>) {
 
 fn pdb_violation(
     index: &ScenarioIndex<'_>,
+    outcome: &Outcome,
     blame: &Blame<'_>,
     app: AppId,
     evidence: &ObservedWorkloadProblems,
 ) -> DiagnosedProblem {
     let queued = evidence.was_queued.then_some(RootCause::QueueForced);
-    let causes = queued.into_iter().chain([bypass_cause(index, app, evidence)]).collect_vec();
+    let causes = match evidence.pdb_violation.is_some_and(|event| follows_restore(outcome, &event)) {
+        true => vec![RootCause::StaleSnapshot],
+        false => queued.into_iter().chain([bypass_cause(index, app, evidence)]).collect_vec(),
+    };
     let fault = evidence.pdb_violation.and_then(|event| blame.culprits(Harm::Pdb(app), event.at.secs_f64()).describe());
     let problem = DiagnosedProblem::for_workload(app, Severity::Violation, causes, evidence);
     DiagnosedProblem { accepted: index.policy.exempts(app, Severity::Violation), fault, ..problem }
+}
+
+/// Whether a restore of etcd removed pods just before `event`.
+fn follows_restore(outcome: &Outcome, event: &ObservedEvent) -> bool {
+    /// An estimate of how long the removal takes to be observed, in seconds.
+    const MAX_DELAY_S: f64 = 1.0;
+    let mut restores = outcome.restores.iter().filter(|restore| restore.pods_gone > 0);
+    restores.any(|restore| (0.0..=MAX_DELAY_S).contains(&(event.at.secs_f64() - restore.at_s)))
 }
 
 fn stated_problem(index: &ScenarioIndex<'_>, blame: &Blame<'_>, breach: &Breach) -> DiagnosedProblem {

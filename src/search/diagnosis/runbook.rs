@@ -84,7 +84,7 @@ impl ResponsibleRunbookLine {
         let is_cause = problem.cluster_violation.is_some()
             || matches!(cause, RootCause::Removed | RootCause::NoExecute | RootCause::NoEligibleNode)
             || fix.is_some()
-            || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced);
+            || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced | RootCause::StaleSnapshot);
         Some(ResponsibleRunbookLine { line, is_cause, fix })
     }
 }
