@@ -263,7 +263,7 @@ fn base_spec(
         revisions: Default::default(),
         new_node_errors: Ratio::ZERO,
         has_window: false,
-        pdb_names: ctx.pdb_names.clone(),
+        pdb_names: Default::default(),
     }
 }
 
@@ -321,7 +321,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let base = base_spec(&ctx, &cluster, &pools, &apps, &limits.limits);
     let mut spec = Spec { budgets, groups, webhooks: webhooks.specs, ..base };
     let ParsedPrepared { commands, revisions, owners } = read_prepared(&mut ctx, &reader.get(keys::PREPARED), &spec);
-    spec.revisions = revisions;
+    spec = Spec { revisions, pdb_names: ctx.pdb_names.clone(), ..spec };
     let layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, owners, &mut spec);
     ctx.resolve_references(&mut reader, &apps, webhooks.eviction_hooks, layout, &mut spec);
     verdict_settings.mark_guesses(&mut spec);
