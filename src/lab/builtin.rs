@@ -55,6 +55,7 @@ static EMBEDDED_BUILTIN_LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("compare", ["plan.toml"], []),
     embed!("invariant", ["plan.toml"], ["plan.toml"]),
     embed!("bad-image", ["plan.toml"], ["plan.toml"]),
+    embed!("kubeadm-restore", ["plan.toml", "runbook.sh"], ["runbook.sh"]),
 ];
 
 /// The starting files of earlier releases whose locked values have changed since, each with its labs and its name.

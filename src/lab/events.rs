@@ -10,6 +10,7 @@ use crate::world::messages::fact::{Fact, StepPhase, UpgradeUnit};
 /// A successful eviction, which counts for the pod's node.
 pub(super) const EVICTION: &str = "eviction";
 pub(super) const ETCD_SNAPSHOT: &str = "etcd-snapshot";
+const ETCD_DATA_LOSS: &str = "etcd-data-loss";
 /// A control-plane node begins to be upgraded, replaced or shut down.
 pub(super) const CONTROL_PLANE_UPGRADE: &str = "control-plane-upgrade";
 const WORKER_UPGRADE: &str = "worker-upgrade";
@@ -32,7 +33,10 @@ const SYNONYMS: &[&[&str]] = &[
     &["apt-get update", "apt update", "yum makecache", "dnf makecache"],
 ];
 /// The events that several commands with different effects count for.
-const GROUPS: &[(&str, &[&str])] = &[("kubeadm-upgrade", &["kubeadm upgrade apply", "kubeadm upgrade node"])];
+const GROUPS: &[(&str, &[&str])] = &[
+    ("kubeadm-upgrade", &["kubeadm upgrade apply", "kubeadm upgrade node"]),
+    ("file-edit", &["sed", "tee", "vi", "vim", "nano"]),
+];
 
 pub(super) struct Event<'a> {
     name: &'a str,
@@ -56,6 +60,9 @@ pub(super) fn list(run: &FinishedRun) -> Vec<Event<'_>> {
     let succeeded = commands.iter().filter(|command| command.exit_code == Some(0));
     // The trace has the drains, also those of nodes that a selector chose.
     let mut events = succeeded.map(of_command).filter(|event| !event.is_called(DRAIN)).collect_vec();
+    for loss in run.outcome.faults_fired.iter().filter(|fault| fault.erases_etcd) {
+        events.push(Event { name: ETCD_DATA_LOSS, at_s: loss.at_s, until_s: f64::INFINITY, nodes: Vec::new() });
+    }
     if let Some(trace) = &run.trace {
         events.extend((0..trace.records.len()).filter_map(|index| of_record(trace, index)));
     }

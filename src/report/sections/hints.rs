@@ -77,8 +77,11 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
         Verdict::Holds if outcome.etcd.as_ref().is_some_and(|etcd| etcd.quorum_breaks > 0) => {
             "The upgrade passed only because the objective allows etcd to lose quorum. Check that this is intended."
         }
-        Verdict::Holds if has_nodes && has_used_up_tolerance(outcome) => {
+        Verdict::Holds if has_nodes && has_used_up_tolerance(outcome) && has_few_members(outcome) => {
             "At times etcd had no failure tolerance. Five members, upgraded one at a time, tolerate a failure."
+        }
+        Verdict::Holds if has_nodes && has_used_up_tolerance(outcome) => {
+            "At times etcd had no failure tolerance: one more failure would have broken its quorum."
         }
         Verdict::Holds if outcome.runs == 1 => "Run without --seed to look for the worst case.",
         Verdict::Holds => "Run `rollproof prove` to test more seeds, and faults.",
@@ -87,6 +90,12 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
 
 fn has_used_up_tolerance(outcome: &Outcome) -> bool {
     !outcome.upgrade.spares_etcd && outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_margin <= 0)
+}
+
+/// Whether etcd kept its quorum with fewer members than five need.
+fn has_few_members(outcome: &Outcome) -> bool {
+    const QUORUM_OF_FIVE: u64 = 3;
+    outcome.etcd.as_ref().is_some_and(|etcd| etcd.min_members < QUORUM_OF_FIVE)
 }
 
 #[cfg(test)]

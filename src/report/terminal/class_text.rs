@@ -132,12 +132,15 @@ fn rows_by_student(rows: &[StudentProgressRow]) -> VecMap<&str, Vec<&StudentProg
 
 fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
     let labs = lab_table_columns(rows);
-    let headings: String = labs.iter().map(|lab| format!("{:>3}", lab.heading)).collect();
+    let headings: String = labs.iter().map(|lab| format!(" {}", lab.heading)).collect();
     let header = format!("{}{headings}  passed", padded("student", STUDENT_NAME_WIDTH_COLUMNS));
     page.styled_line(ColorRole::Heading, &header, "");
     for (student, student_rows) in rows_by_student(rows) {
         let marks = labs.iter().map(|lab| lab.best_mark(&student_rows)).collect_vec();
-        let signs: String = marks.iter().map(|mark| format!("{:>3}", mark.map_or(" ", Mark::symbol))).collect();
+        let mut signs = String::new();
+        for (lab, mark) in labs.iter().zip(&marks) {
+            signs += &format!(" {:>width$}", mark.map_or(" ", Mark::symbol), width = lab.heading.len());
+        }
         let passed = marks.iter().filter(|mark| **mark == Some(Mark::Passed)).count();
         let fits = columns(student) <= STUDENT_NAME_WIDTH_COLUMNS;
         if !fits {
