@@ -94,6 +94,7 @@ export class Editor {
   open(files, first = files.keys().next().value) {
     this.#states = new Map([...files].map(([name, content]) => [name, this.#state(name, content)]));
     this.#counts.clear();
+    this.#view.scrollDOM.scrollTo(0, 0);
     this.show(first);
   }
 

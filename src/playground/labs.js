@@ -1,4 +1,5 @@
 // The Labs tab: the directory of `rollproof lab start`, with an editor and the lab's shell.
+import * as course from "./course.js";
 import { $, element, option, singleClick, styled, unstyled } from "./dom.js";
 import { Editor } from "./editor.js";
 import { below, download, downloadZip, findText, moveInto, text } from "./files.js";
@@ -20,7 +21,8 @@ const APPLIED = "lab.applied";
 /** How the output of `shell --step` ends if the shell could not load the lab's runbook. */
 const WITHOUT_RUNBOOK = / does not run to its end, so this cluster started without it\)\n$/;
 
-const folderOf = (number) => `lab-${String(number).padStart(2, "0")}`;
+const folderOf = (id) => `lab-${String(id).padStart(2, "0")}`;
+const isOwn = (entry) => entry.files !== undefined;
 const isEditable = (name) => /^[^/]+\.(ya?ml|toml|sh)$/.test(name);
 /** Whether the lab is about an upgrade that its scenario plans, as opposed to one that the student types. */
 const isPlanned = ({ files }) => files.has("plan.toml") && !files.has("runbook.sh");
@@ -49,12 +51,15 @@ export class Labs {
       this.#save();
     },
   });
-  #catalog = [];
+  #builtIn = [];
   #tasks = Promise.resolve();
   /** Counts the interruptions, each of which drops the queued tasks. */
   #epoch = 0;
   #timer;
-  #number;
+  /** The open lab's entry in the catalog. */
+  #entry;
+  /** The lab that was asked for last, which may still be starting. */
+  #requested;
   /** The open lab, as `progress.load` returns it. */
   #lab;
   /** What commands wrote into the lab's directory, such as reports. It is not stored. */
@@ -67,16 +72,31 @@ export class Labs {
   #host = "";
   /** The scenario whose timeline is shown. */
   #shownPlan;
+  /** Whether the last command failed, and was not saved. */
+  #isDropped = false;
+  /** The files whose edits have started the cluster again, and which no command has applied since. */
+  #loaded = new Set();
 
   constructor() {
     $("lab").onchange = () => (location.hash = `#labs/${$("lab").value}`);
     Object.assign($("lab-check"), singleClick(() => this.#click("check")));
     Object.assign($("lab-hint"), singleClick(() => this.#click("hint")));
     $("lab-next").onclick = () => {
-      location.hash = `#labs/${this.#number + 1}`;
+      location.hash = `#labs/${this.#next.lab}`;
       $("lab-title").focus();
     };
-    $("lab-reset").onclick = () => confirm("Discard your work on this lab?") && this.open(this.#number, { reset: true });
+    $("lab-reset").onclick = () => confirm("Discard your work on this lab?") && this.open(this.#id, { reset: true });
+    $("lab-open").onclick = () => $("lab-picker").click();
+    $("lab-picker").onchange = ({ target }) => {
+      const [zip] = target.files;
+      target.value = "";
+      this.#queue(() => this.#add(zip));
+    };
+    $("lab-remove").onclick = () => {
+      if (!confirm("Remove this lab from the list? Your work comes back if you open it again.")) return;
+      course.remove(this.#id);
+      location.hash = `#labs/${this.#builtIn[0].lab}`;
+    };
     $("export-form").onsubmit = (event) => {
       event.preventDefault();
       this.#export();
@@ -84,24 +104,54 @@ export class Labs {
     watch(() => this.#sync());
   }
 
+  /** The number of the open lab, or the id of a teacher's. */
+  get #id() {
+    return this.#entry?.lab;
+  }
+
+  get #catalog() {
+    return [...this.#builtIn, ...course.stored()];
+  }
+
+  /** The entry after the open lab's, if that is of the same kind. */
+  get #next() {
+    const labs = isOwn(this.#entry) ? course.stored() : this.#builtIn;
+    return labs[labs.findIndex(({ lab }) => lab === this.#id) + 1];
+  }
+
+  async #add(zip) {
+    try {
+      const [first] = await course.add(zip, this.#runner);
+      $("lab-error").textContent = "";
+      this.#requested = undefined;
+      this.open(first.lab);
+    } catch (error) {
+      $("lab-error").textContent = `Cannot open ${zip.name}: ${error.message}`;
+    }
+  }
+
   /** Opens a lab, or the one that was open last. */
-  open(number = this.#number ?? progress.lastOpened(), { reset = false } = {}) {
-    if (this.#lab && number === this.#number && !reset) {
+  open(id = this.#id ?? progress.lastOpened(), { reset = false } = {}) {
+    if (this.#lab && id === this.#id && id === this.#requested && !reset) {
       this.#showAddress();
       return;
     }
+    this.#requested = id;
     this.#interrupt();
     this.#queue(async () => {
-      if (this.#catalog.length === 0) this.#catalog = await this.#runner.json(["lab"]);
+      if (this.#builtIn.length === 0) this.#builtIn = await this.#runner.json(["lab"]);
       const next = this.#catalog.find(({ lab }) => !progress.load(lab)?.passed) ?? this.#catalog[0];
-      const entry = this.#catalog.find(({ lab }) => lab === number) ?? next;
+      const entry = this.#catalog.find(({ lab }) => lab === id) ?? next;
       const saved = reset ? undefined : progress.load(entry.lab);
       // Work from an earlier release keeps the task that its questions belong to.
-      const start = ["lab", "start", String(entry.lab), "lab", "-o", "json"];
-      const started = await this.#runner.run(start, moveInto("lab", saved?.files ?? []));
+      const start = ["lab", "start", isOwn(entry) ? course.FOLDER : String(entry.lab), "lab", "-o", "json"];
+      const started = await this.#runner.run(start, new Map([...course.folderOf(entry), ...moveInto("lab", saved?.files ?? [])]));
       const { exercise, file } = JSON.parse(started.stdout);
       const files = new Map([...below("lab", started.files)].map(([name, content]) => [name, text(content)]));
-      this.#number = entry.lab;
+      this.#entry = entry;
+      this.#requested = entry.lab;
+      this.#isDropped = false;
+      this.#loaded.clear();
       this.#lab = { files, passed: false };
       this.#written = new Map();
       if (reset) this.#save();
@@ -119,19 +169,19 @@ export class Labs {
       this.#editor.open(new Map([[first, this.#lab.files.get(first)], ...editable(this.#lab)]));
       this.#terminal.clear();
       this.#terminal.print("Nothing that you type is executed. Try `kubectl get nodes`, or `help`.");
-      await this.#step({ command: "" });
+      await this.#step("");
     });
   }
 
   #showAddress() {
-    if (!$("labs").hidden) history.replaceState(null, "", `#labs/${this.#number}`);
+    if (!$("labs").hidden) history.replaceState(null, "", `#labs/${this.#id}`);
   }
 
   /** Takes over what another tab has saved, so that the next save builds on it. */
   #sync() {
     if (!this.#lab) return;
     const before = stateOf(this.#lab);
-    Object.assign(this.#lab, progress.load(this.#number));
+    Object.assign(this.#lab, progress.load(this.#id));
     this.#list();
     if (stateOf(this.#lab) === before) return;
     editable(this.#lab).forEach((content, name) => this.#editor.write(name, content));
@@ -139,15 +189,22 @@ export class Labs {
   }
 
   #list() {
-    const passed = this.#catalog.filter(({ lab }) => progress.load(lab)?.passed);
-    const entry = (it) => option(it.lab, `${it.lab}. ${it.title}${passed.includes(it) ? " ✓" : ""}`);
-    $("lab").replaceChildren(...this.#catalog.map(entry));
-    $("lab").value = this.#number;
-    $("passed").textContent = `${passed.length} of ${this.#catalog.length} passed`;
-    const next = this.#catalog.find(({ lab }) => lab === this.#number + 1);
+    const catalog = this.#catalog;
+    const passed = catalog.filter(({ lab }) => progress.load(lab)?.passed);
+    const entry = (it) => option(it.lab, `${isOwn(it) ? "" : `${it.lab}. `}${it.title}${passed.includes(it) ? " ✓" : ""}`);
+    $("lab").replaceChildren(...catalog.map(entry));
+    $("lab").value = this.#requested;
+    $("passed").textContent = `${passed.length} of ${catalog.length} passed`;
+    const next = this.#next;
     $("lab-passed").hidden = !this.#lab.passed;
     $("lab-next").hidden = !next;
-    $("lab-next").textContent = `Next: lab ${next?.lab}`;
+    $("lab-next").textContent = isOwn(this.#entry) ? "Next lab" : `Next: lab ${next?.lab}`;
+    $("lab-remove").hidden = !isOwn(this.#entry);
+  }
+
+  /** `files` in `folder`, and beside it the teacher's folder that grades them. */
+  #withCourse(folder, files) {
+    return new Map([...course.folderOf(this.#entry), ...moveInto(folder, files)]);
   }
 
   /** Ticks the goals, and takes "Passed" away from files that no longer pass. */
@@ -156,7 +213,7 @@ export class Labs {
     if (files === this.#graded) return;
     this.#graded = files;
     $("goals").ariaBusy = "true";
-    const grading = this.#grader.run(["lab", "check", "lab", "-o", "json"], moveInto("lab", this.#lab.files));
+    const grading = this.#grader.run(["lab", "check", "lab", "-o", "json"], this.#withCourse("lab", this.#lab.files));
     const result = await grading.catch(() => undefined);
     if (files !== this.#graded) return;
     // Invalid files meet no goal, and Check says why.
@@ -211,7 +268,7 @@ export class Labs {
   }
 
   #save() {
-    progress.save(this.#number, this.#lab);
+    progress.save(this.#id, this.#lab);
     this.#list();
   }
 
@@ -230,6 +287,7 @@ export class Labs {
   #edited(name) {
     this.#lab.files.set(name, this.#editor.files.get(name));
     this.#lab.passed = false;
+    if (definesCluster(name)) this.#loaded.add(name);
     const restarts = this.#lab.session !== undefined && definesCluster(name);
     if (restarts) {
       this.#lab.session = undefined;
@@ -243,15 +301,15 @@ export class Labs {
 
   #redrawSoon() {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#queue(() => this.#step({ command: "" }, { isQuiet: true })), TYPING_PAUSE);
+    this.#timer = setTimeout(() => this.#queue(() => this.#step("", { isQuiet: true })), TYPING_PAUSE);
   }
 
   /** Runs `rollproof ARGS` in the lab's directory. Keeps its changes if it `isCurrent`: the lab did not change meanwhile. */
   async #run(args, stdin) {
     const lab = this.#lab;
-    const cwd = folderOf(this.#number);
+    const cwd = folderOf(this.#id);
     const before = stateOf(lab);
-    const files = moveInto(cwd, new Map([...this.#written, ...lab.files]));
+    const files = this.#withCourse(cwd, new Map([...this.#written, ...lab.files]));
     if (lab.session !== undefined) files.set(SESSION, lab.session);
     const result = await this.#runner.run(["--color=always", ...args], files, { cwd, stdin });
     result.isCurrent = stateOf(lab) === before;
@@ -294,7 +352,26 @@ export class Labs {
     else if (/^(rollproof +lab +)?(check|hint)$/.test(command.trim())) await this.#ask(command.trim().split(" ").pop());
     else if (/^(vim?|nano|less)$/.test(name) && this.#editor.has(file)) this.#editor.reveal(file, 1);
     else if (name === "rollproof") await this.#rollproof(command);
-    else if (name) await this.#step({ command });
+    else if (name) await this.#simulate(command);
+  }
+
+  async #simulate(command) {
+    const words = command.split(/[\s=/]+/);
+    const applied = [...this.#loaded].filter((name) => words.includes("apply") && words.includes(name));
+    await this.#step(command);
+    for (const name of applied) {
+      this.#loaded.delete(name);
+      this.#terminal.print(`(the cluster has had your edit of ${name} since it started again)`);
+    }
+  }
+
+  /** Puts what a command wrote to the lab's files into the editor. */
+  #overwrite(written) {
+    for (const [name, content] of Object.entries(written)) {
+      if (!this.#mayEdit(name)) continue;
+      this.#editor.write(name, content);
+      this.#edited(name);
+    }
   }
 
   async #reload() {
@@ -303,7 +380,7 @@ export class Labs {
     this.#lab.session = undefined;
     this.#save();
     this.#terminal.print("The cluster starts again from your files.");
-    await this.#step({ command: "" });
+    await this.#step("");
   }
 
   async #rollproof(command) {
@@ -338,7 +415,7 @@ export class Labs {
 
   /** Runs `lab check` or `lab hint`. */
   async #ask(action) {
-    const { code, output, isCurrent } = await this.#run(["lab", action]);
+    const { code, output, isCurrent } = await this.#run(["lab", action, ...(isOwn(this.#entry) ? ["--lab", `../${course.FOLDER}`] : [])]);
     // The page has a button for the next lab, and `hint` is the shorter form here.
     this.#terminal.print(output.replace(/\n +rollproof lab start .*/, "").replace("run: rollproof lab hint", "run: hint"));
     if (action === "check" && isCurrent) {
@@ -353,13 +430,15 @@ export class Labs {
     return { result, reply: reply && JSON.parse(text(reply)) };
   }
 
-  async #step(request, { isQuiet = false } = {}) {
-    const { result, reply } = await this.#shell(request);
+  async #step(command, { isQuiet = false } = {}) {
+    const { result, reply } = await this.#shell({ command: { text: command, follows_dropped: this.#isDropped } });
     // Nothing of the command was kept, so it runs again on the new files.
-    if (!result.isCurrent) return this.#step(request, { isQuiet });
-    if (reply?.is_incomplete) return this.#continue(request.command, reply.closing);
+    if (!result.isCurrent) return this.#step(command, { isQuiet });
+    if (reply?.is_incomplete) return this.#continue(command, reply.closing);
     if (WITHOUT_RUNBOOK.test(result.stdout)) return this.#refuse(result, { isQuiet });
     if (!isQuiet) this.#print(result);
+    this.#isDropped = reply?.is_dropped ?? false;
+    this.#overwrite(reply?.written ?? {});
     this.#setHost(reply?.host ?? "");
     if (!reply) this.#showError(result);
     else if (isPlanned(this.#lab)) await this.#showPlan();

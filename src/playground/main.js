@@ -19,7 +19,7 @@ function route() {
     $(tab).hidden = tab !== shown;
     markSelected($(`${tab}-tab`), tab === shown);
   }
-  if (shown === "labs") labs.open(rest ? Number(rest) : undefined);
+  if (shown === "labs") labs.open(Number(rest) || rest || undefined);
   if (name === "check" && rest) {
     // A reload must not replace the user's later edits.
     history.replaceState(null, "", "#check/");

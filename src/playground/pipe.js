@@ -3,11 +3,13 @@ import { split } from "shlex";
 
 /** Matches text up to the next operator outside quotes, or else one character. */
 const PIECE = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^|&;<>'"\\])+|./gs;
+/** Matches quoted or escaped text, which it captures, or else a comment. */
+const COMMENT = /('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<=[\s|])#.*/g;
 
 /** The words of each command of a pipe. Throws if the line has another operator, or an open quote. */
 export function splitPipe(line) {
   const commands = [""];
-  for (const piece of line.match(PIECE)) {
+  for (const piece of line.replace(COMMENT, "$1").match(PIECE)) {
     if (piece === "|") commands.push("");
     else if (/^[&;<>]$/.test(piece)) refuse(piece);
     else commands[commands.length - 1] += piece;

@@ -1,6 +1,10 @@
 // The task of a lab: its steps, whose commands run on a click, and its goals.
 import { marked } from "marked";
 import { $, element, singleClick } from "./dom.js";
+import { draw } from "./markdown.js";
+
+/** The languages of the code blocks that hold commands. */
+const SHELLS = ["", "sh", "bash", "shell"];
 
 /** Capitalizes a goal, unless it starts with a name. */
 const sentence = (words) => words.replace(/^(?!etcd|\w+-\d)./, (letter) => letter.toUpperCase()).replace(/\.$/, "");
@@ -17,8 +21,10 @@ export class Task {
 
   /** Shows an entry of `rollproof lab -o json`, with the step of this index open. */
   show({ lab, title, minutes, chapter, text, goals, may_change: open }, current = 0) {
-    $("lab-title").textContent = `Lab ${lab}: ${title}`;
-    $("lab-about").textContent = `About ${minutes} minutes. The Kubernetes Workshop, chapter 18: ${chapter}.`;
+    $("lab-title").textContent = lab ? `Lab ${lab}: ${title}` : title;
+    const source = lab ? `The Kubernetes Workshop, chapter 18: ${chapter}` : chapter;
+    const about = [minutes && `About ${minutes} minutes.`, source && `${source}.`];
+    $("lab-about").textContent = about.filter(Boolean).join(" ");
     const parts = [[]];
     for (const token of marked.lexer(text)) {
       if (token.type === "heading") parts.push([token]);
@@ -33,6 +39,8 @@ export class Task {
     this.tick([]);
     $("task-text").scrollTop = 0;
     this.#open(Math.min(current, steps.length - 1));
+    // The introduction comes before the first step.
+    if (current === 0) $("task-text").scrollTop = 0;
   }
 
   /** Marks the goals that `lab check -o json` reports as met. */
@@ -67,9 +75,8 @@ export class Task {
   }
 
   #draw(tokens) {
-    // Only built-in labs are shown, so this is never a user's text.
-    const markup = (token) => element("div", { innerHTML: marked.parser([token]) });
-    return tokens.map((token) => (token.type === "code" ? this.#commands(token.text) : markup(token)));
+    const drawCode = ({ lang = "", text }) => (SHELLS.includes(lang) ? this.#commands(text) : element("pre", { tabIndex: 0 }, text));
+    return tokens.filter(({ type }) => type !== "space").map((token) => draw(token, drawCode));
   }
 
   #commands(text) {

@@ -3,7 +3,7 @@ import { $, element, styled } from "./dom.js";
 
 /** The most entries that the log keeps. */
 const SCROLLBACK = 400;
-const PLACEHOLDER = /\b(NODE|VERSION)\b/;
+const PLACEHOLDER = /\b(NODE|VERSION|FILE)\b/;
 
 export class Terminal {
   #history = [];

@@ -1,10 +1,10 @@
 // Opens the playground from a file in headless Chromium, with the network off. `.ci/playground` sets the variables.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { test as untimedTest } from "node:test";
 import { pathToFileURL } from "node:url";
 
@@ -178,10 +178,13 @@ export async function paste(page, text) {
 /** Clicks a button that downloads a zip archive, and unpacks that into `dir`. */
 export async function unzip(page, button, dir) {
   const [download] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: button }).click()]);
-  for (const [name, bytes] of Object.entries(require("fflate").unzipSync(readFileSync(await download.path())))) {
-    mkdirSync(dirname(join(dir, name)), { recursive: true });
-    writeFileSync(join(dir, name), bytes);
-  }
+  execFileSync("unzip", ["-qo", await download.path(), "-d", dir], { env: { ...process.env, LC_ALL: "C.UTF-8" } });
+}
+
+/** A zip archive for a file input. `texts` has the text of each path. */
+export function zip(name, texts) {
+  const entries = Object.entries(texts).map(([path, text]) => [path, Buffer.from(text)]);
+  return { name, mimeType: "application/zip", buffer: Buffer.from(require("fflate").zipSync(Object.fromEntries(entries))) };
 }
 
 /** Chooses a value in the form of questions for each label of `answers`. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { SAVED, chooseLab as choose, declining, frame, idle, native, open, openTab, paste, restore } from "./harness.mjs";
-import { shot, tempDir, test, unzip } from "./harness.mjs";
+import { assertAccessible, assertInView, file, shot, tempDir, test, unzip, zip } from "./harness.mjs";
 
 const solution = (lab, name) => readFileSync(`src/lab/builtin/${lab}/solution/${name}`, "utf8");
 
@@ -100,7 +100,7 @@ test("progress that release 0.3.8 saved opens", async (t) => {
   await restore(page, JSON.parse(readFileSync("tests/playground/progress-0.3.json", "utf8")));
   await page.getByRole("tab", { name: "Labs" }).click();
   await page.getByRole("heading", { name: "Lab 2:" }).waitFor();
-  assert.equal(await page.textContent("#passed"), "1 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "1 of 21 passed");
   await choose(page, 1);
   assert.match(await press(page, "Check"), /^✓/);
   await choose(page, 3);
@@ -114,7 +114,7 @@ test("progress that release 0.3.35 saved opens whole, and is graded from its exp
   const page = await open(t, "#labs/13");
   await restore(page, SAVED.storage);
   await idle(page);
-  assert.equal(await page.textContent("#passed"), "1 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "1 of 21 passed");
   assert.match(await type(page, "kubectl get pdb"), /web +1 /);
   await choose(page, 4);
   assert.match(await page.textContent("#labs .cm-content"), /^kubectl drian workers-1.*kubectl cordon workers-2/);
@@ -177,7 +177,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
   await type(page, "kubectl cordon workers-1");
   await page.reload();
   await idle(page);
-  assert.equal(await page.textContent("#passed"), "4 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "4 of 21 passed");
   const dir = tempDir(t);
   await page.fill("#student", "../ada");
   await unzip(page, "Export progress", dir);
@@ -187,7 +187,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
 
   await choose(page, 13);
   await press(page, "Start over");
-  assert.equal(await page.textContent("#passed"), "3 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "3 of 21 passed");
 });
 
 test("every lab opens with its cluster, and passes with its reference solution", async (t) => {
@@ -283,7 +283,7 @@ test("what kubectl applied is graded and exported, until it is undone or discard
     await idle(page);
     assert.match(await press(page, "Check"), /✓ lab 13/);
     await type(page, back);
-    assert.equal(await page.textContent("#passed"), "0 of 20 passed");
+    assert.equal(await page.textContent("#passed"), "0 of 21 passed");
     assert.match(await press(page, "Check"), /^✗/);
   }
   await type(page, patch);
@@ -369,11 +369,11 @@ test("a lab stays passed until a command spoils its runbook", async (t) => {
   await type(page, "kubectl get nodes");
   assert.ok(await page.isVisible("#lab-passed"));
   assert.ok((await ticks(page)).every(Boolean));
-  assert.equal(await page.textContent("#passed"), "1 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "1 of 21 passed");
   await type(page, "undo");
   await ticks(page);
   assert.ok(await page.isHidden("#lab-passed"));
-  assert.equal(await page.textContent("#passed"), "0 of 20 passed");
+  assert.equal(await page.textContent("#passed"), "0 of 21 passed");
 });
 
 test("a command leaves the timeline of a planned upgrade as it is", async (t) => {
@@ -519,4 +519,109 @@ test("a double click acts once", async (t) => {
   await page.locator(".step[open] .commands button").first().dblclick();
   await page.keyboard.type("master-3");
   assert.match(await page.inputValue("#line"), /^ssh master-3 /);
+});
+
+test("an exported name that is not ASCII survives unzip", async (t) => {
+  const page = await open(t, "#labs/3");
+  await idle(page);
+  await type(page, "kubectl cordon workers-1");
+  const dir = tempDir(t);
+  await page.fill("#student", "Zoë 王");
+  await unzip(page, "Export progress", dir);
+  assert.deepEqual(readdirSync(dir), ["Zoë-王"]);
+});
+
+test("undo spares the command before a failed one, and comments", async (t) => {
+  const page = await open(t, "#labs/3");
+  await idle(page);
+  await paste(page, "kubectl cordon workers-1\n# my note\n");
+  await type(page, "kubectl drain workers-9");
+  assert.match(await type(page, "undo"), /not saved/);
+  assert.match(await runbook(page), /cordon workers-1/);
+  await type(page, "undo");
+  assert.equal(await runbook(page), "# my note\n");
+});
+
+test("a manifest has one version, whether it is edited or written by a command", async (t) => {
+  const page = await open(t, "#labs/13");
+  await idle(page);
+  await pasteIntoTerminal(page, `cat > web.yaml <<'EOF'\n${solution("budget", "web.yaml")}EOF\n`);
+  await idle(page);
+  assert.match(await type(page, "kubectl apply -f web.yaml"), /has had your edit of web.yaml/);
+  assert.match(await press(page, "Check"), /^✓/);
+  await page.reload();
+  await idle(page);
+  assert.equal((await type(page, "cat web.yaml")).split("\n[time")[0], solution("budget", "web.yaml").trimEnd());
+});
+
+test("each lab opens at its title and its first line", async (t) => {
+  const page = await open(t, "#labs/1", { viewport: { width: 1366, height: 650 } });
+  await idle(page);
+  const scroller = page.locator("#labs .cm-scroller");
+  for (const { lab } of JSON.parse(native(["lab", "-o", "json"]).stdout).slice(1)) {
+    await scroller.evaluate((element) => element.scrollTo(0, 200));
+    await choose(page, lab);
+    await assertInView(page.locator("#lab-title"), `lab ${lab}`);
+    assert.equal(await scroller.evaluate((element) => element.scrollTop), 0);
+  }
+});
+
+test("the lab that was chosen last opens, and a comment may follow a command", async (t) => {
+  const page = await open(t, "#labs/16");
+  await idle(page);
+  await page.focus("#lab");
+  await page.keyboard.press("ArrowDown");
+  await page.keyboard.press("ArrowUp");
+  await page.waitForURL(/#labs\/16$/);
+  await idle(page);
+  await paste(page, solution("second-fault", "plan.toml"));
+  const report = await type(page, "rollproof run plan.toml --seeds 2 # isn't it fixed?");
+  assert.match(report, /HOLDS/);
+  assert.doesNotMatch(report, /Five members/);
+  assert.match(await page.textContent("#lab-title"), /^Lab 16:/);
+});
+
+test("a teacher's labs open from a zip file, and are graded from the export", async (t) => {
+  const plan = (replicas) =>
+    `schema = 1\ncluster.version = { from = "1.14.10", to = "1.15.7" }\ncluster.control_plane.replicas = ${replicas}\nstrategy.name = "kops-1.15"\n`;
+  const folder = {
+    "lab.toml": 'schema = 1\nname = "quorum"\ntitle = "Keeping <b>quorum</b>"\n[editable]\n"plan.toml" = true\n[[hint]]\ntext = "A majority."\n',
+    "task.md": "\uFEFFA **task** <img src=x onerror=alert(1)> [here](javascript:alert(2)).\r\n\r\n## 1. Look\r\n\r\n    kubectl get nodes\r\n",
+    "start/plan.toml": plan(1),
+  };
+  const archive = Object.fromEntries(Object.entries(folder).map(([path, text]) => [`week 1/quorum/${path}`, text]));
+  const page = await open(t, "#labs/1");
+  await idle(page);
+  for (const wrong of [file("labs.zip", "no archive"), zip("labs.zip", { "a.txt": "" }), zip("labs.zip", { "lab.toml": "nme = 1" })]) {
+    await page.locator("#lab-error").evaluate((element) => element.replaceChildren());
+    await page.setInputFiles("#lab-picker", wrong);
+    await page.locator("#lab-error", { hasText: "Cannot open labs.zip" }).waitFor();
+  }
+  await shot(page, "own-lab-invalid");
+  await page.setInputFiles("#lab-picker", zip("labs.zip", { ...archive, "__MACOSX/week 1/quorum/start/._plan.toml": "\0" }));
+  await page.getByRole("heading", { name: "Keeping <b>quorum</b>" }).waitFor();
+  await idle(page);
+  assert.equal(await page.locator("#task img, #task a").count(), 0);
+  await clickCommands(page);
+  assert.match(await page.textContent("#log"), /master-1/);
+  assert.match(await press(page, "Check"), /^✗/);
+  assert.match(await press(page, "Hint"), /A majority/);
+  await paste(page, plan(3));
+  await page.reload();
+  await idle(page);
+  assert.match(await press(page, "Check"), /^✓/);
+  await shot(page, "own-lab");
+  await assertAccessible(page);
+
+  const dir = tempDir(t);
+  mkdirSync(`${dir}/quorum/start`, { recursive: true });
+  for (const [path, text] of Object.entries(folder)) writeFileSync(`${dir}/quorum/${path}`, text);
+  await page.fill("#student", "ada");
+  await unzip(page, "Export progress", dir);
+  const graded = JSON.parse(native(["lab", "status", "ada", "--lab", "quorum", "-o", "json"], dir).stdout);
+  assert.deepEqual(graded.map(({ name, state }) => [name, state]), [["quorum", "passed"]]);
+
+  await press(page, "Remove lab");
+  await page.getByRole("heading", { name: "Lab 1:" }).waitFor();
+  assert.equal(await page.textContent("#passed"), "0 of 21 passed");
 });
