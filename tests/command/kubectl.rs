@@ -225,14 +225,14 @@ fn a_selector_leaves_out_the_other_nodes_and_static_pods() {
 }
 
 #[test]
-fn a_static_pod_can_be_awaited_but_not_deleted() {
+fn a_static_pod_can_be_awaited_and_goes_on_if_its_mirror_pod_is_deleted() {
     assert_contains(
         &last_output("kubectl -n kube-system wait --for=condition=Ready pod/etcd-master-1"),
         "condition met",
     );
-    for target in ["etcd-master-1", "-l component=etcd"] {
-        shell(&format!("kubectl -n kube-system delete pod {target}")).assert_says("`mv` the manifest");
-    }
+    let deleted = "kubectl -n kube-system delete pod etcd-master-1\nkubectl -n kube-system get pod etcd-master-1";
+    assert_contains(&last_output(deleted), "Running");
+    shell("kubectl -n kube-system delete pod -l component=etcd").assert_says("`mv` the manifest");
 }
 
 #[test]
@@ -255,8 +255,7 @@ fn an_earlier_snapshot_can_be_restored() {
 fn a_refused_step_of_a_walkthrough_says_what_to_do_instead() {
     for (command, advice) in [
         ("kubectl get all -A -o yaml > all.yaml", "`etcdctl snapshot save` makes a backup"),
-        ("ssh master-1 vim /etc/apt/sources.list.d/kubernetes.list", "go on with `apt-get update`"),
-        ("ssh master-1 cat /etc/kubernetes/manifests/etcd.yaml", "edit this file with `vi`"),
+        ("ssh master-1 vim /etc/hosts", "only /etc/kubernetes/manifests/etcd.yaml"),
         ("ssh master-1 shutdown -h now", "write `shutdown -r now`"),
         ("terraform apply", "`kops update cluster --yes`"),
     ] {

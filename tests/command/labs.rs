@@ -340,7 +340,7 @@ mod slow {
         assert_contains(&text, "  web.yaml:\n    +         lifecycle:");
         assert_contains(&text, "The preStop hook delays");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-        home.run("lab answers 21").assert_code(2).assert_has("there is no lab 21");
+        home.run("lab answers 22").assert_code(2).assert_has("there is no lab 22");
     }
 
     /// Creates labs for three students: one passed two, one has a broken file, and one's name is a spreadsheet formula.

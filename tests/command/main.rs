@@ -40,6 +40,7 @@ mod leaks;
 mod limits;
 mod lost_share;
 mod measure;
+mod node_files;
 mod options;
 mod overview;
 mod page;

@@ -122,7 +122,7 @@ fn the_shell_says_how_to_reach_your_own_shell() {
 fn every_lab_starts_with_its_steps_and_its_goal_on_one_screen() {
     const SCREEN_LINES: usize = 23;
     let dir = TestDir::new();
-    for lab in 1..=20 {
+    for lab in 1..=21 {
         let output = dir.run(&format!("lab start {lab} lab-{lab}")).assert_code(0).stdout;
         let screen: Vec<_> = output.lines().rev().take(SCREEN_LINES).map(str::trim).collect();
         assert!(screen.iter().all(|line| line.chars().count() <= 80), "{output}");
@@ -159,4 +159,27 @@ mod slow {
             assert_contains(&fails, "cannot be retrieved by name across all namespaces");
         }
     }
+}
+
+#[test]
+fn a_budget_that_the_shell_creates_is_listed_once_with_its_pods() {
+    let transcript =
+        shell(&format!("{CREATE}kubectl create pdb keep --selector=app=web --min-available=1\nkubectl get pdb\n"));
+    let rows: Vec<Vec<&str>> =
+        transcript.lines().filter(|it| it.contains("N/A")).map(|it| it.split_whitespace().collect()).collect();
+    assert_eq!(rows, [["keep", "1", "N/A", "1"]], "{transcript}");
+}
+
+#[test]
+fn undo_spares_the_command_before_one_that_was_not_saved_and_the_comments() {
+    let dir = TestDir::new();
+    let written = "kubectl cordon node-1\n# Then the other one.\n";
+    dir.write("steps.sh", written);
+    for failing in ["kubectl drian node-2", "kubectl scale deployment absent --replicas=2"] {
+        dir.write("cluster.toml", CLUSTER);
+        dir.run_with_stdin("shell cluster.toml --runbook steps.sh", format!("{failing}\nundo\nsave\n"));
+        assert!(dir.read("steps.sh").starts_with(written), "{failing}");
+    }
+    dir.run_with_stdin("shell cluster.toml --runbook steps.sh", "kubectl drian node-2\nundo\nundo\nsave\n");
+    assert_eq!(dir.read("steps.sh"), "# Then the other one.\n");
 }

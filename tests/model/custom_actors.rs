@@ -13,19 +13,25 @@ const ENTRY: CatalogEntry = CatalogEntry { name: "own", about: "A test.", detail
 #[derive(Clone, Debug, Default)]
 struct Installer {
     reports_success: bool,
+    cordons: bool,
     has_installed: bool,
+    answers: usize,
     ids: CommandIds,
 }
 
 impl Actor for Installer {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut turn = ActorTurn::new(seen, answers, orders, &mut self.ids);
+        self.answers += answers.len();
         if !self.has_installed {
             for (node, _) in seen.instances().filter(|(_, machine)| machine.pool.is_some()) {
                 turn.give(Command::InstallKubelet { node, version: TARGET });
+                if self.cordons {
+                    turn.give(Command::Cordon(node));
+                }
             }
             self.has_installed = true;
-        } else if self.reports_success {
+        } else if self.reports_success && self.answers > usize::from(self.cordons) {
             turn.orders.ended = Some(Ok(()));
         }
         turn.wait
@@ -64,4 +70,16 @@ fn a_kubelet_that_is_installed_but_never_restarted_is_not_upgraded() {
 fn a_stall_without_a_stated_reason_says_so() {
     let blocker = run(&NEVER_ENDS).upgrade.blocker.expect("the upgrade stalls");
     assert!(blocker.contains("gives no reason for waiting"), "{blocker}");
+}
+
+#[test]
+fn a_node_that_stays_cordoned_fails_the_upgrade() {
+    static LEAVES_CORDON: StrategyEntry = StrategyEntry {
+        build: |_| Box::new(Installer { reports_success: true, cordons: true, ..Installer::default() }),
+        ..NEVER_RESTARTS
+    };
+    let cluster = Scenario::builder("own").version("1.35.6", "1.35.6").pool(Pool::new("workers", 1));
+    let outcome = cluster.custom_strategy(&LEAVES_CORDON).build().expect("the scenario is valid").run(1);
+    let blocker = outcome.expect("the scenario runs").upgrade.blocker.expect("the upgrade fails");
+    assert!(blocker.contains("cordoned"), "{blocker}");
 }

@@ -62,3 +62,13 @@ fn a_custom_flap_that_never_ends_leaves_the_run_undecided() {
     assert_eq!(custom.verdict, built_in.verdict);
     assert_eq!(custom.requests, built_in.requests);
 }
+
+#[test]
+fn a_proof_refuses_a_fault_that_cannot_strike_what_it_aims_at() {
+    static MISAIMED: FaultEntry = FaultEntry { aim: FaultTargetKind::Master, ..LOOSE_CABLE };
+    let cluster = rollproof::Scenario::builder("racks").version("1.35.4", "1.36.2").control_plane_nodes(3);
+    let scenario = cluster.pool(rollproof::Pool::new("workers", 2)).strategy("kops").custom_fault(&MISAIMED).build();
+    let options = rollproof::ProveOptions::default().kinds(&[]).unwrap().custom_fault(&MISAIMED).bound(0.5);
+    let error = scenario.unwrap().prove(&options).expect_err("nothing is injected");
+    crate::common::assert_contains(&error.to_string(), "loose-cable");
+}

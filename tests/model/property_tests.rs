@@ -561,3 +561,22 @@ fn no_variation_starts_more_slowly_than_its_liveness_probe_allows() {
     let probed = web(2).set("app.web.liveness={period='5s',failure_threshold=3}").set("app.web.spread=hosts");
     holds_in_variations(probed, 8).expect("the plan is sound");
 }
+
+#[test]
+fn any_number_of_threads_finds_the_same_smallest_case() {
+    let cases = || cases_of((2..12_u32).prop_map(web));
+    let property = |case: &Case| {
+        prop_assert!(replicas(case) < 7);
+        Ok(())
+    };
+    let found = |result: Result<u32, rollproof::results::PropertyTestError>| {
+        let found = result.expect_err("the property fails").found().expect("a case");
+        std::fs::read_to_string(found.file.as_ref().expect("the case is saved")).expect("the file exists")
+    };
+    let (_folder, test) = search();
+    let expected = found(test.find(&cases(), property));
+    for threads in [1, 2, 7] {
+        assert_eq!(found(test.find_on(threads, cases, property)), expected);
+        assert_eq!(test.find_on(threads, cases, |_| Ok(())).ok(), Some(20));
+    }
+}

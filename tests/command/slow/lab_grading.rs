@@ -207,7 +207,7 @@ fn quoted_rollproof_commands(text: &str) -> Vec<String> {
 
 #[test]
 fn commands_in_lab_readmes_and_hints_run_and_print_the_report_sections_mentioned() {
-    for number in 1..=20 {
+    for number in 1..=21 {
         let student = StudentDir::start_lab(&number.to_string());
         let mut texts = vec![fs::read_to_string(student.file("README.md")).expect("the lab has a README")];
         assert!(texts[0].contains("replay") && texts[0].contains("Goal: "), "{}", texts[0]);
@@ -228,7 +228,7 @@ fn commands_in_lab_readmes_and_hints_run_and_print_the_report_sections_mentioned
         }
         let words = texts[1..].iter().flat_map(|hint| hint.split(|c: char| !c.is_ascii_alphabetic()));
         let is_heading = |word: &&str| word.len() > 2 && word.chars().all(|c| c.is_ascii_uppercase());
-        let other_words = ["SIGTERM", "SIGKILL", "PID", "API", "CPU", "NODE"];
+        let other_words = ["SIGTERM", "SIGKILL", "PID", "API", "CPU", "NODE", "PKI", "NODES"];
         for heading in words.filter(is_heading).filter(|word| !other_words.contains(word)) {
             assert!(printed.contains(heading), "lab {number}: no report has the section {heading}");
         }

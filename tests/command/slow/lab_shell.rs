@@ -65,7 +65,7 @@ impl Drop for Running {
 
 #[test]
 fn the_shell_opens_every_lab() {
-    for lab in 1..=20 {
+    for lab in 1..=21 {
         shell(&started(lab), "kubectl get nodes\nclear\n").assert_code(0).assert_says(&format!("This is lab {lab}."));
     }
 }

@@ -27,7 +27,7 @@ fn an_unknown_name_is_an_error_with_a_suggestion() {
 fn a_violation_tells_the_time_the_values_and_the_chain() {
     let four_ready = Invariant::always("four brokers", |state| state.workload("kafka").ready() >= 4);
     let text = platform(&[]).with_invariant(four_ready).search_runs(4).unwrap().ensure_holds().unwrap_err().to_string();
-    for part in ["was violated at ", "data/kafka had 3 Ready pods", "drain of workers-", "was evicted", "--seed"] {
+    for part in ["was violated at ", "data/kafka had 3 Ready pods", "drain of workers-", "was evicted", ".run("] {
         assert_contains(&text, part);
     }
     assert_eq!(text.matches("four brokers").count(), 1, "{text}");

@@ -1,8 +1,10 @@
 //! The invariants that users state, as limits in TOML and as conditions in Rust.
 
 mod blame;
+mod clock;
 mod conditions;
 mod durations;
+mod each;
 mod limits;
 mod serving;
 mod wishes;
