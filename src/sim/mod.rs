@@ -13,7 +13,7 @@ pub(crate) mod simulation;
 mod tests;
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "56";
+pub const MODEL_VERSION: &str = "57";
 /// The first model in which an open assumption is a gap. The files of earlier ones do not record assumptions.
 const FIRST_MODEL_WITH_TOPICS: u32 = 51;
 
