@@ -172,7 +172,7 @@ rollproof::check! {
 #[test]
 fn a_failure_lists_the_generated_values_and_no_constants() {
     let builders = (1..9_u32, 1..9_u32, 1..9_u32).prop_map(|(nodes, pods, minutes)| {
-        let crash = Fault::new("pod-crash").target("web-0").at(&format!("{minutes}m"));
+        let crash = Fault::new("pod-crash").target("web-0").at(format!("{minutes}m"));
         web(pods).pool(Pool::new("more", nodes)).fault(crash).set("app.web.start_up=3s")
     });
     let (_folder, search) = search();

@@ -232,7 +232,7 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     (larger, slower, pod, 1..=15_u32)
         .prop_map(move |(larger, slower, pod, minutes)| {
             let builder = larger.iter().chain(&slower).fold(base.clone(), |builder, change| builder.set(change));
-            let delete = |pod: String| Fault::drawn("pod-delete").target(&pod).at(&format!("{minutes}m"));
+            let delete = |pod: String| Fault::drawn("pod-delete").target(&pod).at(format!("{minutes}m"));
             builder.with_drawn_fault(pod.map(delete))
         })
         .boxed()

@@ -54,10 +54,12 @@ fn proofs_and_comparisons_conform_to_their_schemas() {
         ("comparison", "compare stuck-pdb --vary app.web.grace=30s,60s --advise --seeds 4"),
         ("comparison", "compare book-ch18 --vary app.web.replicas=2,3 --faults 1 --kinds pod-delete --seeds 4"),
     ] {
-        let arguments: Vec<&str> = command.split(' ').chain(["--no-out", "-o", "json"]).collect();
+        let out = tempfile::tempdir().expect("a temporary directory");
+        let out = out.path().to_string_lossy();
+        let arguments: Vec<&str> = command.split(' ').chain(["--out", &out, "-o", "json"]).collect();
         let mut result = run_and_parse_json(&arguments);
         assert_eq!(schema_errors(kind, &result), [""; 0], "{command}");
-        result["verdict"] = "perhaps".into();
+        result["model_version"] = false.into();
         assert!(!schema_errors(kind, &result).is_empty(), "{command}");
     }
 }
