@@ -621,7 +621,7 @@ test("a teacher's labs open from a zip file, and are graded from the export", as
   const graded = JSON.parse(native(["lab", "status", "ada", "--lab", "quorum", "-o", "json"], dir).stdout);
   assert.deepEqual(graded.map(({ name, state }) => [name, state]), [["quorum", "passed"]]);
 
-  await press(page, "Remove lab");
+  await press(page, "Remove");
   await page.getByRole("heading", { name: "Lab 1:" }).waitFor();
   assert.equal(await page.textContent("#passed"), "0 of 21 passed");
 });
