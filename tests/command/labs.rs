@@ -336,7 +336,7 @@ mod slow {
     fn lab_answers_prints_solutions_with_explanations() {
         let home = TestDir::new();
         let text = home.run("lab answers").assert_code(0).text();
-        assert_eq!(text.matches("this solution was just checked and passes").count(), 20, "{text}");
+        assert_eq!(text.matches("this solution was just checked and passes").count(), 21, "{text}");
         assert_contains(&text, "  web.yaml:\n    +         lifecycle:");
         assert_contains(&text, "The preStop hook delays");
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
@@ -377,7 +377,7 @@ mod slow {
             (code, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{words:?}: {error}: {text}")))
         };
         let (_, list) = json(&["lab"]);
-        assert_eq!(list.as_array().map(Vec::len), Some(20));
+        assert_eq!(list.as_array().map(Vec::len), Some(21));
         assert_eq!((&list[1]["chapter"], &list[1]["minutes"]), (&"Exercise 18.01".into(), &20.into()));
         assert_eq!(json(&["lab", "start", "10", "mine"]).1["file"], "mine/web.yaml");
         let (code, found) = json(&["lab", "check", "mine"]);

@@ -258,7 +258,7 @@ fn lab_start_creates_all_labs_or_a_range_unless_a_directory_is_in_use() {
     let count = |dir: &str| fs::read_dir(home.join(dir)).map_or(0, Iterator::count);
     home.run("lab start --all ada").assert_code(0);
     home.run("lab start 4-6 ben eve").assert_code(0);
-    assert_eq!([count("ada"), count("ben"), count("eve")], [20, 3, 3]);
+    assert_eq!([count("ada"), count("ben"), count("eve")], [21, 3, 3]);
     home.run("lab start 1 ben/lab-3").assert_code(0);
     let text = home.run("lab start --all ben").assert_code(2).text();
     assert!(text.contains("holds lab 1") && count("ben") == 4, "{text}");

@@ -109,7 +109,7 @@ fn nothing_outside_the_folder_is_read() {
     for typed in [&absolute, "ls ..", "cat d/../../missing", "ls link", "cat link/p.yaml", "kubectl apply -f d"] {
         assert_contains(&shell(&dir, "", typed), "outside");
     }
-    assert_contains(&shell(&dir, "", "ssh workers-1 cat web.yaml"), "nodes have no files");
+    assert_contains(&shell(&dir, "", "ssh workers-1 cat web.yaml"), "/root/web.yaml is not simulated");
 }
 
 #[cfg(unix)]

@@ -55,13 +55,13 @@ fn advised(text: &str, tool: &str) -> rollproof::Scenario {
 /// Source for EKS: its user guide, "Simplify node lifecycle with managed node groups". When a group shrinks, a node is
 /// stopped after 15 minutes despite PodDisruptionBudgets, and a stuck volume keeps a pod of the store down for longer.
 const REMAINING_FLAWS: [(&str, &[&str]); 7] = [
-    ("aks", &[]),
-    ("karpenter", &[]),
-    ("gke", &[]),
+    ("aks-rolling", &[]),
+    ("karpenter-drift", &[]),
+    ("gke-surge", &[]),
     ("kops", &[]),
     ("kubeadm", &[]),
     ("cluster-api", &[]),
-    ("eks", &["time-at-risk/store"]),
+    ("eks-managed", &["time-at-risk/store"]),
 ];
 
 /// Each tool takes minutes, so only `THOROUGH=1` tests more than the first.
