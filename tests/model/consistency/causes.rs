@@ -63,7 +63,9 @@ fn without_a_blamed_fault_the_same_seed_lacks_that_harm() {
             }
             // A workload can also drop requests for another reason.
             let is_same = |other: &&Finding| other.id == finding.id && other.cause == finding.cause;
-            let without = findings_without(details);
+            let mut without = findings_without(details);
+            // Those come from another run, in which nothing blocks the drain.
+            without.retain(|other| !other.after_unblocking || finding.after_unblocking);
             let is_of_other_fault = |other: &Finding| other.cause == "injected-fault" && other.at_s != finding.at_s;
             let same = without.iter().filter(is_same).find(|other| !is_of_other_fault(other));
             assert!(same.is_none(), "set {index}: {finding:#?} also without its fault: {same:#?}");
