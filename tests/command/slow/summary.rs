@@ -76,9 +76,7 @@ proptest! {
         for command in ["run --seeds 3 --no-out", "run --seeds 3 --fail-on errors", "advise --seeds 1 --patch fixes"] {
             let output = dir.run(&format!("{command} clusters --from 1.33 --to 1.34"));
             prop_assert!(output.text().lines().count() <= SUMMARY_LINES, "{}", output.text());
-            // A line to paste cannot be broken, however long its id is.
-            let mut prose = output.stdout.lines().filter(|line| !line.starts_with("    # \""));
-            prop_assert!(prose.all(|line| columns(line) <= 80), "{}", output.stdout);
+            prop_assert!(output.stdout.lines().all(|line| columns(line) <= 80), "{}", output.stdout);
             let first = output.stdout.lines().find(|line| ["BLOCKS", "OUTAGE", "ERRORS"].iter().any(|it| line.starts_with(it)));
             prop_assert!(first.is_some_and(|line| line.starts_with("BLOCKS")), "{}", output.stdout);
         }
